@@ -5,6 +5,7 @@ pub(crate) mod fixture;
 mod floors;
 mod format1;
 mod names;
+mod one_queue;
 mod parked;
 mod schedules;
 mod teams;

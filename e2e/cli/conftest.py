@@ -7,7 +7,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from api_server import ADMIN_PORT, CONSOLE_KEY, ApiServer
+from api_server import ADMIN_PORT, CONSOLE_KEY, CONSOLE_PORT, ApiServer
 from kube import Cluster
 from support import Broker, aws_client, free_address, until
 from workers import Worker
@@ -51,20 +51,31 @@ def work():
 
 
 @pytest.fixture
-def cluster(start, naming):
-    console = free_address()
-    with ApiServer(int(console.split(":")[1])) as api:
+def cluster_of(start):
+    """Starts a broker for each list of flags in `members`. Returns the cluster, which calls the first, and all."""
+    with ApiServer(0) as api:
         threading.Thread(target=api.serve_forever, daemon=True).start()
         api.may_forward = {"prod/cmq-console", "staging/cmq-console"}
         files = {"issuer.yaml": api.issuer(), "signing.key": "k" * 32, "tokens.yaml": "selfService: true"}
         files["access.yaml"] = "- {id: AKIDtest, secret: 'not#a;secret'}"
         for name, text in {**files, "key": CONSOLE_KEY}.items():
             Path(name).write_text(text)
-        flags = ["--identity=.", "--access-keys=access.yaml", "--console-key=key"]
-        broker = start(*flags, f"--console-addr={console}", f"--naming={naming}")
-        api.ports[ADMIN_PORT] = int(broker.url.split(":")[2])
-        yield Cluster(api, broker.ready())
+
+        def cluster_of(*flags, members=((),)):
+            consoles = [free_address() for _ in members]
+            flags = ["--identity=.", "--access-keys=access.yaml", "--console-key=key", *flags]
+            brokers = [start(*flags, *own, f"--console-addr={at}") for own, at in zip(members, consoles, strict=True)]
+            api.ports[CONSOLE_PORT] = int(consoles[0].split(":")[1])
+            api.ports[ADMIN_PORT] = int(brokers[0].url.split(":")[2])
+            return Cluster(api, brokers[0].ready()), brokers
+
+        yield cluster_of
         api.shutdown()
+
+
+@pytest.fixture
+def cluster(cluster_of, naming):
+    return cluster_of(f"--naming={naming}")[0]
 
 
 class Moto:

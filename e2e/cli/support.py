@@ -63,6 +63,9 @@ def serve(respond):
         def do_GET(self):
             self.do_POST()
 
+        def do_DELETE(self):
+            self.do_POST()
+
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:

@@ -154,7 +154,7 @@ def test_a_retention_that_drops_messages_is_confirmed(start):
     broker.cmq("send", "jobs", "x")
     broker.admin("POST", "/clock?advance=10m")
     broker.cmq("queue", "change", "jobs", "--retention=3600")
-    assert "The oldest is 10m old. It cannot be undone" in broker.error("queue", "change", "jobs", "--retention=60")
+    assert "The oldest is 10m old. `cmq undo` can" in broker.error("queue", "change", "jobs", "--retention=60")
     assert broker.backlog("jobs") == 1
     broker.cmq("queue", "change", "jobs", "--retention=60", "--yes")
     until(lambda: broker.backlog("jobs") == 0)

@@ -167,8 +167,11 @@ def test_the_audit_log_names_the_subscription(start, capfd):
     broker = start("--audit", "changes").ready()
     subscribe(broker, "mail")
     broker.cmq("peek", "news/mail", code=NEGATIVE)
+    broker.cmq("publish", "news", LARGE + "!")
+    until(lambda: counts(broker) == [(0, 1)])
     broker.cmq("purge", "news/mail", "--yes")
     broker.process.terminate()
     broker.process.wait()
     objects = {line["action"]: line.get("objects") for line in map(json.loads, capfd.readouterr().out.splitlines())}
-    assert objects["listParked"] == objects["purgeParked"] == ["topic/news", "subscription/news/shop.mail"]
+    assert objects["listParked"] == ["topic/news", "subscription/news/shop.mail"]
+    assert objects["deleteMessages"] == ["subscription/news/shop.mail"]

@@ -1,27 +1,30 @@
 #!/usr/bin/env python3
 """Lets the wall clock of a broker jump by an hour, and looks at leases, delays and retention.
 
-    e2e/machine/clock_jumps.py [--broker target/release/cmq-broker]
+    e2e/machine/clock_jumps.py [--broker target/release/cmq-broker] [--cmq target/debug/cmq]
 
 Needs libfaketime (Debian: `apt-get install faketime`); exits with 3 without it. CLOCK_REALTIME jumps, CLOCK_MONOTONIC does
-not. Four brokers side by side, each with a jump of its own; takes about two minutes.
+not. Five brokers side by side, each with a jump of its own; takes about two minutes.
 """
 
 import argparse
+import functools
 import glob
 import os
+import subprocess
 import sys
 import tempfile
 import threading
 import time
 import traceback
 
-from broker import Broker
+from broker import Broker, until
 
 HOUR_S = 3600
 LEASE_S = 12
 DELAY_S = 8
 RETENTION_S = 60
+BACKLOG = 200
 # How far clocks and answers may be apart.
 SLACK_S = 1.5
 NOT_POSSIBLE = 3
@@ -152,6 +155,31 @@ def over_restart_forward(start, clock, jump_s):
     return f"leases, delays and retention ended at the restart; a later lease lasted {passed:.1f} s"
 
 
+def backlog_comes_back(start, clock, jump_s, cmq):
+    """A wrong clock at a restart lets a backlog expire. When the clock is right again, an undo brings all of it back."""
+    broker = start()
+    client = broker.client()
+    client.must("CreateQueue", queueName="orders", msgRetentionSeconds=jump_s // 2, visibilityTimeout=600)
+    for number in range(BACKLOG):
+        client.must("SendMessage", queueName="orders", msgBody=number)
+    broker.kill()
+    clock.set(jump_s)
+    broker = start()
+    client = broker.client()
+    until("the backlog expires", lambda: client.must("GetQueueAttributes", queueName="orders")["activeMsgNum"] == 0)
+    broker.kill()
+    clock.set(0)
+    broker = start()
+    undo = [cmq, "undo", "orders", "--in", "expired", "--yes", "--url", f"http://{broker.address('admin')}"]
+    done = subprocess.run(undo, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 0, done.stderr
+    client = broker.client()
+    received = [client.must("ReceiveMessage", queueName="orders", pollingWaitSeconds=1) for _ in range(BACKLOG)]
+    assert sorted(int(message["msgBody"]) for message in received) == list(range(BACKLOG))
+    broker.kill()
+    return f"all {BACKLOG} messages came back"
+
+
 def any_jump(broker, jump_s):
     """Whether a line of the log has a time that jumped; the queue that was made after the jump wrote one."""
     stamps = [line[:19] for line in broker.log().splitlines()]
@@ -170,7 +198,11 @@ SCENARIOS = {
 def main():
     flags = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     flags.add_argument("--broker", default="target/release/cmq-broker")
-    program = os.path.abspath(flags.parse_args().broker)
+    flags.add_argument("--cmq", default=os.environ.get("CLI_PROGRAM", "target/debug/cmq"))
+    given = flags.parse_args()
+    program = os.path.abspath(given.broker)
+    undo = functools.partial(backlog_comes_back, cmq=os.path.abspath(given.cmq))
+    scenarios = SCENARIOS | {"a backlog that an hour ahead lets expire": (undo, HOUR_S)}
     libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
     if not libraries:
         print("this machine cannot do it: libfaketime is not installed (apt-get install faketime)")
@@ -195,13 +227,13 @@ def main():
 
     with tempfile.TemporaryDirectory(prefix="cmq-clock-") as root:
         threads = []
-        for at, (name, (scenario, jump_s)) in enumerate(SCENARIOS.items()):
+        for at, (name, (scenario, jump_s)) in enumerate(scenarios.items()):
             own = os.path.join(root, str(at))
             os.mkdir(own)
             threads.append(threading.Thread(target=run, args=(name, scenario, jump_s, own)))
         [thread.start() for thread in threads]
         [thread.join() for thread in threads]
-    for name in SCENARIOS:
+    for name in scenarios:
         print(results[name])
     sys.exit(0 if all(result.startswith("PASS") for result in results.values()) else 1)
 

@@ -19,6 +19,7 @@ mod messages;
 pub mod names;
 mod operations;
 pub mod people;
+pub mod places;
 pub mod problems;
 mod queues;
 pub mod quotas;

@@ -84,6 +84,9 @@ pub struct Message {
     pub visible_again_ms: Option<u64>,
     /// Delayed: when its delay ends.
     pub due_ms: Option<u64>,
+    /// Expired or discarded: when it went to the trash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_ms: Option<u64>,
     /// Its message group.
     pub group: Option<String>,
     /// The origin of a dead letter.
@@ -109,6 +112,10 @@ pub enum MessageState {
     Delayed,
     /// A rewind can bring it back.
     Deleted,
+    /// It is in the trash, because its retention has ended.
+    Expired,
+    /// It is in the trash, because a person has deleted it.
+    Discarded,
 }
 
 /// How a message came into a dead-letter queue.

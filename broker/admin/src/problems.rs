@@ -191,7 +191,8 @@ pub enum ProblemKind {
     MemberLagging,
     /// The oldest message of a queue, topic or subscription is in the last quarter of its retention.
     Expiring,
-    /// Within the last week, messages expired, a repair gave them up, or a suspended subscription missed them.
+    /// Within the last week, messages expired, a repair gave them up, or a suspended subscription missed them. The remedy says
+    /// whether the trash still has expired ones.
     Lost,
     /// A subscription misses new messages, because its backlog is full.
     SubscriptionSuspended,

@@ -31,6 +31,8 @@ pub enum RemovalCause {
     Corrupted,
     /// Consumers had deleted them, and they left the rewind history early to make room.
     HistoryDropped,
+    /// They had expired or were discarded, and left the trash early: to make room, or because somebody erased them.
+    TrashDropped,
     /// A cause that a newer broker knows.
     #[serde(other)]
     Other,

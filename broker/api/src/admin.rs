@@ -22,6 +22,7 @@ mod members;
 mod messages;
 mod openapi;
 mod operations;
+mod places;
 mod problems;
 mod queues;
 mod quotas;
@@ -78,6 +79,7 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         trash::routes(),
         schedules::routes(),
         messages::routes(),
+        places::routes(),
         traffic::routes(),
         triage::routes(),
         trace::routes(),

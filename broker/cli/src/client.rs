@@ -46,6 +46,7 @@ pub(crate) struct Client {
     endpoint: Endpoint,
     transport: Transport,
     retry: Retry,
+    patient_retry: Retry,
 }
 
 impl Client {
@@ -54,6 +55,7 @@ impl Client {
             transport: Transport::new(&endpoint.url, &endpoint.tls)?,
             endpoint,
             retry: Retry::new(retry::BRIEF),
+            patient_retry: Retry::new(retry::PATIENT),
         })
     }
 
@@ -143,6 +145,22 @@ impl Client {
         request: &impl Serialize,
     ) -> Result<T> {
         self.decode(self.attempt(&Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
+    }
+
+    /// A call that is safe to repeat, and so is repeated even without a response, through a failover or a restart.
+    pub(crate) async fn persist<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &Path,
+        body: Vec<u8>,
+    ) -> Result<T> {
+        let body = Bytes::from(body);
+        let attempt = async || self.decode(self.attempt(&method, path, body.clone()).await?).await;
+        let classify = |error: anyhow::Error| match ApiError::code_of(&error) {
+            Some("refused") => Failure::Permanent(error),
+            _ => classify_repeatable(error),
+        };
+        self.patient_retry.run(async || attempt().await.map_err(classify)).await
     }
 
     /// A call without a request body.
@@ -288,7 +306,7 @@ impl Client {
 /// Classifies the error of a call that may take effect twice, and so is repeated even without a response.
 pub(crate) fn classify_repeatable(error: anyhow::Error) -> Failure {
     let may_pass = ApiError::code_of(&error).is_none_or(|code| TRANSIENT.contains(&code));
-    Failure::transient_if(may_pass && !error.is::<UnknownCall>(), error)
+    Failure::transient_if(may_pass && !error.is::<UnknownCall>() && !error.is::<UnknownParameter>(), error)
 }
 
 /// Path and query of a call, with every value escaped.
@@ -317,8 +335,8 @@ impl Path {
 
 /// The broker does not have a call.
 #[derive(Debug, thiserror::Error)]
-#[error("the broker has no such call; check the names and the URL, or upgrade it to {}", env!("CARGO_PKG_VERSION"))]
-struct UnknownCall;
+#[error("the broker has no such call; check the names and the URL. If it is older than {}, use the cmq of the broker's release", env!("CARGO_PKG_VERSION"))]
+pub(crate) struct UnknownCall;
 
 /// The broker has refused a call because of a parameter, which has the name of its option.
 #[derive(Debug, thiserror::Error)]

@@ -8,6 +8,7 @@ mod console;
 mod consumers;
 mod dead_letters;
 mod edit;
+mod erase;
 mod export;
 mod history;
 mod import;
@@ -17,9 +18,12 @@ mod members;
 mod move_messages;
 mod peek;
 mod queues;
+mod ready;
 mod receive;
 mod redrive;
 mod remove;
+#[cfg(unix)]
+mod restore;
 mod rewind;
 mod schedules;
 mod search;
@@ -84,13 +88,17 @@ pub(crate) enum Command {
     Export(export::Export),
     /// Send the messages of an export or an SQS dump to a queue, with their attributes and groups
     Load(load::Load),
-    /// Delete one message
+    /// Make delayed or in-flight messages ready now
+    Ready(ready::Ready),
+    /// Delete one message, or a selection
     Delete(remove::Delete),
+    /// Remove the selected messages for good from every place, also from the rewind history and the trash
+    Erase(erase::Erase),
     /// Delete all messages of a queue, or the parked ones of a subscription
     Purge(remove::Purge),
-    /// List the purges and deletions that can be undone, or erase them
+    /// List the purged, deleted and expired messages that can come back, or erase them
     Trash(trash::Trash),
-    /// Undo the latest purge or deletion of a queue, or the deletion of a subscription
+    /// Bring back what a queue or subscription has lost by a purge, a deletion or expiry
     Undo(undo::Undo),
     /// Deliver deleted messages again, if the queue has rewindSeconds
     Rewind(rewind::Rewind),
@@ -111,6 +119,9 @@ pub(crate) enum Command {
     Console(console::Console),
     /// Save all queues and messages to a file
     Backup(backup::Backup),
+    /// Send the messages that one queue has in a backup to a running broker
+    #[cfg(unix)]
+    Restore(restore::Restore),
     /// List the members of a cluster, or add, replace and remove them
     Members(members::Members),
     /// Manage an upgrade
@@ -164,7 +175,9 @@ impl Command {
             Self::Edit(command) => command.run(target, terminal).await,
             Self::Export(command) => command.run(target, terminal).await,
             Self::Load(command) => command.run(target, terminal).await,
+            Self::Ready(command) => command.run(target, terminal).await,
             Self::Delete(command) => command.run(target, terminal).await,
+            Self::Erase(command) => command.run(target, terminal).await,
             Self::Purge(command) => command.run(target, terminal).await,
             Self::Trash(command) => command.run(target, terminal).await,
             Self::Undo(command) => command.run(target, terminal).await,
@@ -176,6 +189,8 @@ impl Command {
             Self::CanI(command) => command.run(target, terminal).await,
             Self::Console(command) => command.run(target, terminal).await,
             Self::Backup(command) => command.run(target, terminal).await,
+            #[cfg(unix)]
+            Self::Restore(command) => command.run(target, terminal).await,
             Self::Members(command) => command.run(target, terminal).await,
             Self::Upgrade(command) => command.run(target, terminal).await,
             Self::Import(command) => command.run(target, terminal).await,

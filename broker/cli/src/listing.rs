@@ -1,13 +1,17 @@
 //! Reads messages page by page, without receiving them.
 
-use anyhow::{Context, Result, bail};
+use std::collections::VecDeque;
+
+use anyhow::{Context, Result, ensure};
 use clap::Args;
+use cmq_admin::places::{self as api, Place};
 use cmq_admin::{ListedMessage, MessageList};
 use indicatif::HumanCount;
+use serde_json::json;
 
 use crate::client::{Client, Path};
+use crate::places::{ANYWHERE, Holder, Within};
 use crate::selection::Selection;
-use crate::subscription::{self, Subscription};
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::note;
@@ -19,43 +23,53 @@ const PAGE_MAX: usize = 100;
 pub(crate) struct Listing {
     /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
-    /// Read the messages that wait for delivery to a subscription, instead of its parked ones
-    #[arg(long)]
-    backlog: bool,
     #[command(flatten)]
     selection: Selection,
-    /// Select messages in this state
-    #[arg(long, value_parser = ["ready", "in_flight", "delayed"])]
-    state: Option<String>,
-    /// Select messages that were received at least this often
-    #[arg(long, value_name = "N")]
-    min_receives: Option<u32>,
-    #[arg(skip)]
-    subscription: Option<Subscription>,
+    #[command(flatten)]
+    within: Within,
+    /// Read the messages that wait for delivery to a subscription, like --in backlog
+    #[arg(long, conflicts_with = "places")]
+    backlog: bool,
 }
 
 impl Listing {
-    /// A client, and the call that lists the messages.
-    pub(crate) async fn connect(&mut self, target: &Target) -> Result<(Client, Path)> {
-        let client;
-        (client, self.subscription) = subscription::connect(target, &mut self.queue).await?;
-        let path = match &self.subscription {
-            Some(subscription) => subscription.path(if self.backlog { "messages" } else { "parked" }),
-            None if self.backlog => bail!("--backlog needs TOPIC/SUBSCRIPTION; leave it out for a queue"),
-            None => messages_of(&self.queue),
+    pub(crate) async fn connect(&self, target: &Target) -> Result<Holder> {
+        let holder = Holder::connect(target, &self.queue, self.within.is_given()).await?;
+        ensure!(
+            holder.subscription.is_some() || !self.backlog,
+            "--backlog needs TOPIC/SUBSCRIPTION; leave it out for a queue"
+        );
+        Ok(holder)
+    }
+
+    /// The walk over the messages. `shown` adds the parameters that say how much of each to show.
+    pub(crate) async fn pages<'a>(
+        &self,
+        holder: &'a Holder,
+        shown: impl Fn(Path) -> Path,
+    ) -> Result<Pages<'a>> {
+        let paths = match &holder.subscription {
+            _ if self.within.is_given() => {
+                let kinds = self.within.kinds(&[], ANYWHERE)?;
+                holder.places(&kinds).await?.places.iter().map(messages_in).collect()
+            }
+            // Brokers of the last release have these calls too.
+            Some(subscription) => vec![subscription.path(if self.backlog { "messages" } else { "parked" })],
+            None => vec![messages_of(&holder.name)],
         };
-        let path =
-            path.with_optional("state", self.state.as_ref()).with_optional("min_receives", self.min_receives);
-        Ok((client, self.selection.narrow(path)))
+        let selection = self.selection.resolve(&holder.client).await?;
+        Ok(Pages::new(&holder.client, paths.into_iter().map(shown), &selection))
     }
 
     pub(crate) fn is_search(&self) -> bool {
-        self.selection.is_search()
+        self.selection.search.is_some()
     }
 
     /// Says that nothing was found, and where else the messages of a subscription are.
-    pub(crate) fn note_none_found(&self) {
-        let Some(subscription) = self.subscription.as_ref().filter(|_| !self.backlog) else {
+    pub(crate) fn note_none_found(&self, holder: &Holder) {
+        let Some(subscription) =
+            holder.subscription.as_ref().filter(|_| !self.backlog && !self.within.is_given())
+        else {
             return note(format_args!("No message found in {}.", self.queue));
         };
         let status = subscription.status();
@@ -69,11 +83,12 @@ impl Listing {
     }
 }
 
-/// A walk over a list of messages.
+/// A walk over lists of messages, one after the other.
 pub(crate) struct Pages<'a> {
     client: &'a Client,
-    first: Path,
-    next: Option<Path>,
+    /// The first page of each list that has not ended.
+    lists: VecDeque<Path>,
+    cursor: Option<String>,
     wanted: usize,
     searched: u64,
     partly_searched: u64,
@@ -81,11 +96,15 @@ pub(crate) struct Pages<'a> {
 }
 
 impl<'a> Pages<'a> {
-    pub(crate) fn new(client: &'a Client, first: Path) -> Self {
+    pub(crate) fn new(
+        client: &'a Client,
+        lists: impl IntoIterator<Item = Path>,
+        selection: &api::Selection,
+    ) -> Self {
         Self {
             client,
-            next: Some(first.clone()),
-            first,
+            lists: lists.into_iter().flat_map(|path| narrow(path, selection)).collect(),
+            cursor: None,
             wanted: usize::MAX,
             searched: 0,
             partly_searched: 0,
@@ -100,12 +119,19 @@ impl<'a> Pages<'a> {
 
     /// The next page, which may be empty.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<ListedMessage>>> {
-        let Some(path) = self.next.clone().filter(|_| self.wanted > 0) else { return Ok(None) };
-        let page: MessageList = self.client.get(&path.with("limit", PAGE_MAX.min(self.wanted))).await?;
-        self.next = page.cursor.map(|cursor| self.first.clone().with("cursor", cursor));
+        let Some(path) = self.lists.front().cloned().filter(|_| self.wanted > 0) else { return Ok(None) };
+        let path =
+            path.with_optional("cursor", self.cursor.as_ref()).with("limit", PAGE_MAX.min(self.wanted));
+        let page: MessageList = self.client.get(&path).await?;
+        if let Some(total) = page.total.filter(|_| self.cursor.is_none()) {
+            *self.total.get_or_insert(0) += total;
+        }
+        self.cursor = page.cursor;
+        if self.cursor.is_none() {
+            self.lists.pop_front();
+        }
         self.wanted = self.wanted.saturating_sub(page.messages.len());
         self.searched += if page.total.is_some() { page.searched } else { page.looked_at } as u64;
-        self.total = self.total.max(page.total);
         self.partly_searched += page.partly_searched as u64;
         if self.partly_searched > 0 && (self.wanted == 0 || !self.has_more()) {
             let messages = count(self.partly_searched, "message");
@@ -117,7 +143,7 @@ impl<'a> Pages<'a> {
     }
 
     pub(crate) fn has_more(&self) -> bool {
-        self.next.is_some()
+        !self.lists.is_empty()
     }
 
     /// How far the walk is, for a status line.
@@ -131,13 +157,38 @@ impl<'a> Pages<'a> {
     }
 }
 
+/// Adds a selection to a list. A list takes one id, so several make several lists. Brokers of every version refuse a parameter that they
+/// do not know, so none can ignore a selection.
+fn narrow(path: Path, selection: &api::Selection) -> Vec<Path> {
+    let path = path
+        .with_optional("search", selection.search.as_ref())
+        .with_optional("contains", selection.contains.as_ref())
+        .with_optional("attribute", selection.attribute.as_ref())
+        .with_optional("group", selection.group.as_ref())
+        .with_optional("source", selection.source.as_ref())
+        .with_optional("cause", selection.cause.as_ref())
+        .with_optional("state", json!(selection.state).as_str())
+        .with_optional("min_receives", selection.min_receives)
+        .with_optional("sent_after", selection.sent_after_ms)
+        .with_optional("sent_before", selection.sent_before_ms);
+    match &selection.ids[..] {
+        [] => vec![path],
+        ids => ids.iter().map(|id| path.clone().with("id", id)).collect(),
+    }
+}
+
+pub(crate) fn messages_in(place: &Place) -> Path {
+    Path::new(["places", &place.id, "messages"])
+}
+
 pub(crate) fn messages_of(queue: &str) -> Path {
     Path::new(["queues", queue, "messages"])
 }
 
 /// The `ref` of the message with an id. Calls that take an id search only the start of a queue, and this searches all of it.
 pub(crate) async fn find_reference(client: &Client, queue: &str, id: &str) -> Result<String> {
-    let mut pages = Pages::new(client, messages_of(queue).with("id", id)).up_to(1);
+    let mut pages =
+        Pages::new(client, [messages_of(queue).with("id", id)], &api::Selection::default()).up_to(1);
     loop {
         let missing = || format!("{queue} has no message {id}; `cmq trace {id}` looks for it everywhere");
         if let Some(listed) = pages.next().await?.with_context(missing)?.pop() {

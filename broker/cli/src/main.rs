@@ -11,8 +11,10 @@ mod destination;
 #[cfg(test)]
 mod documentation;
 mod input;
+mod job;
 mod kubernetes;
 mod listing;
+mod places;
 mod quorum;
 mod retry;
 mod selection;
@@ -23,6 +25,7 @@ mod target;
 mod terminal;
 mod transport;
 mod trash;
+mod when;
 
 use std::process::ExitCode;
 

@@ -11,6 +11,8 @@ use crate::terminal::note;
 
 /// The limit for a command that somebody waits for. It outlasts the election of a leader.
 pub(crate) const BRIEF: Duration = Duration::from_secs(10);
+/// The limit for one step of long work. It outlasts the restart of a broker.
+pub(crate) const PATIENT: Duration = Duration::from_secs(60);
 const DELAY_MIN: Duration = Duration::from_millis(100);
 const DELAY_MAX: Duration = Duration::from_secs(2);
 /// A shorter wait is not worth a note.

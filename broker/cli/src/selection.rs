@@ -1,25 +1,23 @@
-//! The options that select messages, and the calls that redrive or purge a selection step by step.
+//! The options that select messages.
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 use clap::Args;
-use cmq_admin::topics::CopiesDone;
-use http::Method;
-use serde::de::IgnoredAny;
+use cmq_admin::places;
+use serde_json::json;
 
-use crate::client::{Client, Path};
-use crate::listing::messages_of;
-use crate::terminal::progress;
+use crate::client::Client;
+use crate::when::When;
 
-#[derive(Args)]
+#[derive(Args, Default, PartialEq)]
 #[group(id = "selection")]
 pub(crate) struct Selection {
-    /// Select the message with this CMQ or SQS id
-    #[arg(long)]
-    id: Option<String>,
+    /// Select the messages with these CMQ or SQS ids
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) id: Vec<String>,
     /// Select messages with this text in their decoded body, attributes or group, ignoring case; a text of 16 characters or more also
     /// matches the deduplication id and trace header
     #[arg(short, long, value_name = "TEXT")]
-    search: Option<String>,
+    pub(crate) search: Option<String>,
     /// Select messages whose stored body contains exactly this text
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
@@ -35,27 +33,28 @@ pub(crate) struct Selection {
     /// Select dead letters with this cause, as `cmq dead-letters` lists it
     #[arg(long)]
     cause: Option<String>,
-}
-
-/// The sum of all steps of a redrive or a purge.
-#[derive(Default)]
-pub(crate) struct Tally {
-    pub(crate) done: u64,
-    pub(crate) kept: u64,
+    /// Select messages in this state
+    #[arg(long, value_parser = ["ready", "in_flight", "delayed"])]
+    state: Option<String>,
+    /// Select messages that were received at least this often
+    #[arg(long, value_name = "N")]
+    min_receives: Option<u32>,
+    /// Select messages that were sent then or later; give an age such as 10m or 2d, or a time such as 2030-01-31T03:00:00Z
+    #[arg(long, value_name = "WHEN", value_parser = When::parse)]
+    sent_after: Option<When>,
+    /// Select messages that were sent before then
+    #[arg(long, value_name = "WHEN", value_parser = When::parse)]
+    sent_before: Option<When>,
 }
 
 impl Selection {
     pub(crate) fn is_all(&self) -> bool {
-        self.parameters().next().is_none()
+        *self == Self::default()
     }
 
-    pub(crate) fn is_search(&self) -> bool {
-        self.search.is_some()
-    }
-
-    /// The id, if no other option is given.
-    pub(crate) fn only_id(&self) -> Option<&str> {
-        self.id.as_deref().filter(|_| self.parameters().count() == 1)
+    /// The ids, if no other option is given.
+    pub(crate) fn only_ids(&self) -> Option<&[String]> {
+        (*self == Self { id: self.id.clone(), ..Self::default() }).then_some(&self.id)
     }
 
     /// What a question puts before the number of all messages.
@@ -63,58 +62,27 @@ impl Selection {
         if self.is_all() { "" } else { "what matches among " }
     }
 
-    /// Adds the options to a call. Brokers of every version refuse a parameter that they do not know, so none can ignore a selection.
-    pub(crate) fn narrow(&self, path: Path) -> Path {
-        self.parameters().fold(path, |path, (name, value)| path.with(name, value))
-    }
-
-    /// Fails if the broker refuses an option, and changes nothing.
-    pub(crate) async fn check(&self, client: &Client, queue: &str) -> Result<()> {
-        if !self.is_all() {
-            client.get::<IgnoredAny>(&self.narrow(messages_of(queue)).with("limit", 1)).await?;
-        }
-        Ok(())
-    }
-
-    fn parameters(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let Self { id, search, contains, attribute, group, source, cause } = self;
-        let options = [
-            ("id", id),
-            ("search", search),
-            ("contains", contains),
-            ("attribute", attribute),
-            ("group", group),
-            ("source", source),
-            ("cause", cause),
-        ];
-        options.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)))
-    }
-
-    /// Repeats a call until it has seen every selected message that was given up before `before_ms`; by default, before the first call.
-    pub(crate) async fn apply(
-        &self,
-        client: &Client,
-        path: Path,
-        mut before_ms: Option<u64>,
-    ) -> Result<Tally> {
-        let path = self.narrow(path);
-        let progress = progress("{human_pos} messages");
-        let (mut tally, mut cursor) = (Tally::default(), None);
-        loop {
-            let path = path.clone().with_optional("cursor", cursor).with_optional("sent_before", before_ms);
-            let step: CopiesDone = match client.call(Method::POST, &path).await {
-                Err(error) if tally.done > 0 => {
-                    bail!("{error:#}\nAt least {} are done. Repeat the command for the rest.", tally.done)
-                }
-                result => result?,
-            };
-            tally.done += step.done;
-            tally.kept += step.kept;
-            progress.set_position(tally.done);
-            (cursor, before_ms) = (step.cursor, Some(step.sent_before_ms));
-            if cursor.is_none() {
-                return Ok(tally);
-            }
-        }
+    /// The selection as the admin API takes it. An empty text is an error, because it is most often an unset variable, and matches all.
+    pub(crate) async fn resolve(&self, client: &Client) -> Result<places::Selection> {
+        let text = |option: &str, value: &Option<String>| {
+            ensure!(value.as_deref() != Some(""), "--{option} is empty; give it a value, or leave it out");
+            Ok(value.clone())
+        };
+        let has_times = self.sent_after.or(self.sent_before).is_some();
+        let now_ms = if has_times { client.broker().await?.now_ms } else { 0 };
+        Ok(places::Selection {
+            id: None,
+            ids: self.id.clone(),
+            search: text("search", &self.search)?,
+            contains: text("contains", &self.contains)?,
+            attribute: text("attribute", &self.attribute)?,
+            group: text("group", &self.group)?,
+            source: text("source", &self.source)?,
+            cause: text("cause", &self.cause)?,
+            state: serde_json::from_value(json!(self.state))?,
+            min_receives: self.min_receives,
+            sent_after_ms: self.sent_after.map(|when| when.unix_ms(now_ms)),
+            sent_before_ms: self.sent_before.map(|when| when.unix_ms(now_ms)),
+        })
     }
 }

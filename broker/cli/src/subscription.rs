@@ -101,7 +101,12 @@ impl Subscription {
         &self.status
     }
 
-    /// The path of one of its calls, such as `parked/redrive`.
+    /// `TOPIC/SUBSCRIPTION`, as the broker stores both names.
+    pub(crate) fn stored_name(&self) -> String {
+        format!("{}/{}", self.status.topic, self.status.name)
+    }
+
+    /// The path of one of its calls, such as `pause`.
     pub(crate) fn path(&self, call: &str) -> Path {
         Path::new(
             ["topics", &self.topic, "subscriptions", &self.status.name].into_iter().chain(call.split('/')),

@@ -77,6 +77,11 @@ impl Terminal {
         matches!(self.output, Output::Text)
     }
 
+    /// Whether `--yes` has answered all questions.
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.yes
+    }
+
     /// Whether a question reaches a person.
     pub(crate) fn asks(&self) -> bool {
         !self.yes && stdin().is_terminal() && stderr().is_terminal()

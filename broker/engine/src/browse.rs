@@ -5,6 +5,7 @@
 //! meanwhile. It sees one twice whose delay ended in between, or whose lease did together with many others.
 
 use crate::chunk::ChunkKey;
+use crate::ledger::RemovalCause;
 use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, QueueEpoch, Slot};
 
 /// A place in a queue: a message stands there, or stood, or will.
@@ -32,11 +33,31 @@ pub struct Visited {
     pub delayed: bool,
     /// Those that were deleted, and that a rewind could bring back.
     pub deleted: bool,
+    /// Those that have expired, and are in the trash.
+    pub expired: bool,
+    /// Those that a person has deleted, and that are in the trash.
+    pub discarded: bool,
 }
 
 impl Visited {
-    /// All that are not deleted.
-    pub const STORED: Self = Self { ready: true, in_flight: true, delayed: true, deleted: false };
+    /// No message.
+    pub const NONE: Self = Self {
+        ready: false,
+        in_flight: false,
+        delayed: false,
+        deleted: false,
+        expired: false,
+        discarded: false,
+    };
+    /// All that their queue counts.
+    pub const STORED: Self = Self { ready: true, in_flight: true, delayed: true, ..Self::NONE };
+    /// All that can be received, or brought back.
+    pub const ALL: Self = Self { deleted: true, expired: true, discarded: true, ..Self::STORED };
+
+    /// Whether it visits any message that its queue counts.
+    pub fn has_stored(self) -> bool {
+        self.ready || self.in_flight || self.delayed
+    }
 }
 
 /// The state of a message, as far as its end was noticed: a lease or a delay that ended a moment ago may still be shown.
@@ -56,6 +77,15 @@ pub enum MessageState {
     },
     /// It was deleted; a rewind could bring it back.
     Deleted,
+    /// It has expired or was discarded; an undo could bring it back.
+    Trashed {
+        /// [`RemovalCause::Expired`] or [`RemovalCause::Removed`].
+        cause: RemovalCause,
+        /// Stamp of the removal.
+        at_ms: u64,
+        /// The priority with which it was sent.
+        priority: u8,
+    },
 }
 
 /// What a survey meets.
@@ -81,14 +111,17 @@ pub struct MessageView {
     pub slot: Slot,
     /// State.
     pub state: MessageState,
-    /// Message group. None also in a [shared lane](crate::shared_lanes), where only the head of the message has it.
+    /// Message group. None also in a [shared lane](crate::shared_lanes), the rewind history and the trash, where only the head of the message has it.
     pub group: Option<Box<str>>,
 }
 
 impl MessageView {
     /// The priority with which it was sent.
     pub fn priority(&self) -> u8 {
-        crate::queue::priority_of(self.id.lane)
+        match self.state {
+            MessageState::Trashed { priority, .. } => priority,
+            _ => crate::queue::priority_of(self.id.lane),
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use crate::catalogue::Change;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::limits::{CHANGES_MAX, ENTRY_BODIES_MAX};
 use crate::message::{DeliveryId, LaneId, QueueEpoch};
+use crate::take::{Chosen, Fate};
 use crate::version::EngineVersion;
 
 pub use new_message::{NewMessage, Origin};
@@ -102,7 +103,7 @@ pub enum Command {
     Expire,
     /// Finishes a message whatever its state, as an operator asks. The generation does not matter, except that of [`DeliveryId::if_ready`].
     ///
-    /// From engine version 4 on, it is counted as a removal, and the end of a segment of rewind history names that whole segment.
+    /// From engine version 4 on, it is counted as a removal, and the end of a segment of rewind history or trash names that whole segment.
     Remove {
         /// Which message.
         message: DeliveryId,
@@ -121,6 +122,20 @@ pub enum Command {
     },
     /// From here on, commands mean what a newer engine version says.
     Raise(EngineVersion),
+    /// Gives chosen messages a fate, from engine version 6 on. Until then, the commands for single messages do that.
+    Take {
+        /// Their epoch, which is live or in the trash.
+        queue: QueueEpoch,
+        /// What becomes of them.
+        fate: Fate,
+        /// Up to [`TAKE_MESSAGES_MAX`](crate::limits::TAKE_MESSAGES_MAX). Those that move arrive in this order.
+        messages: Vec<Chosen>,
+    },
+    /// Sets for how long messages are kept that expire or are discarded from now on. It needs engine version 6.
+    KeepTrash {
+        /// 0: not at all.
+        seconds: u32,
+    },
 }
 
 impl Command {
@@ -151,7 +166,8 @@ impl Command {
             Self::Remove { message } | Self::Return { message } | Self::Redrive { message, .. } => {
                 Some(message.queue.queue)
             }
-            Self::Catalogue { .. } | Self::Expire | Self::Raise(_) => None,
+            Self::Take { queue, .. } => Some(queue.queue),
+            Self::Catalogue { .. } | Self::Expire | Self::Raise(_) | Self::KeepTrash { .. } => None,
         }
     }
 
@@ -190,6 +206,11 @@ impl Command {
             Self::Redrive { message, target } => {
                 message.encode(out.u8(10).int_option(target.map(|target| u64::from(target.0))));
             }
+            Self::Take { queue, fate, messages } => {
+                fate.encode(out.u8(13).int(queue.queue.0.into()).int(queue.epoch.into()));
+                Chosen::encode_all(messages, out);
+            }
+            Self::KeepTrash { seconds } => _ = out.u8(14).int((*seconds).into()),
         }
     }
 
@@ -237,6 +258,12 @@ impl Command {
                 let (content, finished) = (from.int()?, DeliveryId::decode(from)?);
                 Self::CompleteAndSend { finished, stale, queue, message: NewMessage::decode(from)?, content }
             }
+            13 => Self::Take {
+                queue: QueueEpoch { queue: QueueId(from.int32()?), epoch: from.int32()? },
+                fate: Fate::decode(from)?,
+                messages: Chosen::decode_all(from)?,
+            },
+            14 => Self::KeepTrash { seconds: from.int32()? },
             _ => return Err(from.error()),
         })
     }

@@ -200,6 +200,18 @@ faults! {
         SyncsConfused,
         /// The trace leaves out the ends of leases.
         TimeoutsUntraced,
+        /// An erased message goes to the rewind history, as if a consumer had deleted it.
+        ErasedStaysInHistory,
+        /// A take finds its message by the place alone.
+        TakeIgnoresAddress,
+        /// A restart forgets the holes that are bits.
+        HolesForgotten,
+        /// The clean-up of a removed queue frees the bodies of its holes a second time.
+        HolesFreedAgain,
+        /// A message leaves a trash lane after a second, and is not counted.
+        TrashEndsEarly,
+        /// The untouched messages of a FIFO group expire while one of the group is in flight.
+        LeasedGroupAges,
     }
 }
 

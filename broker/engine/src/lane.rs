@@ -3,11 +3,12 @@
 //!
 //! Below `fresh` a message without a record is finished; from `fresh` to `tail` one without a record was never touched, or is packed.
 //! So neither a backlog nor what was deleted out of order costs memory. Records at or above `fresh` are those of messages
-//! that are delayed in a message group, and of messages that an operator removed from the middle of a backlog. A standard
+//! that are delayed in a message group. One that was removed from the middle of a backlog leaves a *hole*, which is one bit. A standard
 //! queue keeps its delayed messages without a group in a lane of their own, where none is fresh. The message at `fresh` is not
 //! finished, and only in a FIFO queue it can be delayed.
 
 mod delays;
+mod holes;
 mod listing;
 mod open;
 mod packed;
@@ -16,6 +17,7 @@ mod rows;
 mod runs;
 mod salvage;
 mod small_map;
+mod trash;
 mod untouched;
 
 use std::ops::Range;
@@ -23,11 +25,12 @@ use std::ops::Range;
 pub(crate) use listing::{Listing, OptionalStamp};
 use open::OpenChunk;
 use records::Records;
+pub(crate) use trash::Trashed;
 
 use crate::chunk::{Chunk, ChunkKey, NamedPages};
 use crate::faults::{self, Fault};
 use crate::limits::CHUNK_MESSAGES;
-use crate::memory::{GROUP_BYTES, PACKED_BATCH_BYTES, RECORD_TABLES_BYTES};
+use crate::memory::{GROUP_BYTES, HOLES_BYTES, PACKED_BATCH_BYTES, RECORD_TABLES_BYTES};
 use crate::message::{LaneId, QueueEpoch, Slot};
 
 /// Why a message has state of its own.
@@ -42,7 +45,7 @@ pub(crate) enum State {
     /// Ready again after a lease, or after a delay where it needs a timer for its age. One that has failed often is
     /// *parked* until `fresh` has reached `behind`; for the others that is 0.
     Returned { behind: u64 },
-    /// Finished before `fresh` passed it, which forgets it.
+    /// A hole as engine versions before 6 make it. `fresh` forgets it when it passes.
     Finished,
 }
 
@@ -145,6 +148,10 @@ pub(crate) enum LaneKind {
         /// When they came back.
         at_ms: u64,
     },
+    /// Messages that have expired or were discarded. They have no records.
+    Trash(Trashed),
+    /// Such messages that have given way, and wait to be freed.
+    DroppedTrash,
 }
 
 impl LaneKind {
@@ -182,8 +189,21 @@ impl Lane {
 
     /// A segment for deleted messages, the first of which was sent at `sent_ms`.
     pub(crate) fn segment(sent_ms: u64) -> Self {
-        let role = LaneKind::Kept { start_ms: sent_ms, end_ms: sent_ms + 1, is_sorted: true };
+        Self::of_kind(LaneKind::Kept { start_ms: sent_ms, end_ms: sent_ms + 1, is_sorted: true })
+    }
+
+    pub(crate) fn of_kind(role: LaneKind) -> Self {
         Self { role, ..Self::default() }
+    }
+
+    /// Whether its messages only wait to be freed.
+    pub(crate) fn is_dropped(&self) -> bool {
+        matches!(self.role, LaneKind::Dropped | LaneKind::DroppedTrash)
+    }
+
+    /// The messages from `fresh` on, without the holes that are bits.
+    pub(crate) fn untouched(&self) -> u64 {
+        self.tail - self.fresh - self.records.holes()
     }
 
     /// Whether its messages are stored: neither deleted nor given up.
@@ -196,9 +216,10 @@ impl Lane {
         let Some(name) = self.group.as_deref().filter(|_| !self.is_drained()) else { return 0 };
         let tables = match self.records.runs() {
             Some(runs) => RECORD_TABLES_BYTES + runs.memory_bytes(),
-            None if self.records.packed_len() > 0 => RECORD_TABLES_BYTES,
+            None if self.records.packed_len() > 0 || self.records.holes() > 0 => RECORD_TABLES_BYTES,
             None => 0,
         };
+        let tables = tables + if self.records.holes() > 0 { HOLES_BYTES } else { 0 };
         let slots = self.open.encoded_bytes();
         let slack = slots.saturating_sub(self.first_packed().map_or(0, |_| PACKED_BATCH_BYTES)) / 2;
         let bytes = GROUP_BYTES + name.len().next_multiple_of(16) + slots + slack + tables;
@@ -409,6 +430,7 @@ impl Lane {
         loop {
             has_forgotten |= self.forget_finished_head();
             self.step_fresh();
+            has_forgotten |= self.skip_holes();
             if !self.is_head_finished() && (is_fifo || !self.is_held_up()) {
                 break;
             }
@@ -427,6 +449,17 @@ impl Lane {
         self.is_head_finished() && self.records.remove(self.fresh).is_some()
     }
 
+    /// Moves `fresh` over the holes at it, and says whether there were any.
+    fn skip_holes(&mut self) -> bool {
+        let (first, end) = (self.fresh, self.records.skip_holes(self.fresh));
+        if end > first {
+            self.records.forget_holes_before(end);
+            self.fresh = first.max(end.min(self.open_first()));
+            (self.fresh..end).for_each(|_| self.step_fresh());
+        }
+        end > first
+    }
+
     fn step_fresh(&mut self) {
         if self.fresh == self.open_first() {
             self.open.drop_front();
@@ -434,7 +467,7 @@ impl Lane {
         self.fresh += 1;
     }
 
-    /// Finishes a message that has a record; answers the record. [`Lane::pass_fresh`] must follow where it is at `fresh`.
+    /// Finishes a message that has a record, as engine versions before 6 do. [`Lane::pass_fresh`] must follow where it is at `fresh`.
     pub(crate) fn finish(&mut self, sequence: u64) -> Option<Record> {
         if sequence < self.fresh {
             return self.records.remove(sequence);
@@ -499,7 +532,7 @@ impl Lane {
     /// messages and only waited for `fresh` to pass.
     fn abandon(&mut self, mut slots: Vec<(u64, Slot)>) -> Vec<Slot> {
         slots.retain(|&(sequence, _)| match self.records.get(sequence) {
-            None => true,
+            None => !self.records.has_hole(sequence) || faults::is_active(Fault::HolesFreedAgain),
             Some(record) => {
                 if record.state == State::Finished {
                     self.records.remove(sequence);
@@ -507,6 +540,7 @@ impl Lane {
                 false
             }
         });
+        self.records.forget_holes_before(self.fresh);
         slots.into_iter().map(|(_, slot)| slot).collect()
     }
 }

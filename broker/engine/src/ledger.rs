@@ -21,6 +21,8 @@ pub enum RemovalCause {
     Corrupted,
     /// A consumer had deleted it, and it left the rewind history before its time.
     HistoryDropped,
+    /// It had expired or was discarded, and left the trash before its time.
+    TrashDropped,
 }
 
 impl RemovalCause {
@@ -32,6 +34,7 @@ impl RemovalCause {
         Self::QueueDeleted,
         Self::Corrupted,
         Self::HistoryDropped,
+        Self::TrashDropped,
     ];
 }
 
@@ -79,9 +82,11 @@ impl Removals {
         Self(std::array::from_fn(|at| self.0[at].plus(other.0[at])))
     }
 
-    /// How many messages went unconsumed: all but dropped history.
+    /// How many messages went unconsumed: all but those that had left their queue before.
     pub fn messages(&self) -> u64 {
-        self.all() - self.of(RemovalCause::HistoryDropped).messages
+        self.all()
+            - self.of(RemovalCause::HistoryDropped).messages
+            - self.of(RemovalCause::TrashDropped).messages
     }
 
     pub(crate) fn all(&self) -> u64 {

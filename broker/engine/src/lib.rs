@@ -34,6 +34,7 @@ pub mod retention;
 pub mod row;
 pub mod shard;
 pub mod shared_lanes;
+pub mod take;
 pub mod tick;
 pub mod trace;
 pub mod transfer;

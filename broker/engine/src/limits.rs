@@ -25,15 +25,20 @@ pub const HIDDEN_MAX: usize = 1_000_000;
 ///
 /// Beyond it: the caller gets a retryable error.
 pub const IN_FLIGHT_RESERVE: usize = HIDDEN_MAX / 10;
-/// Messages of a shard that were removed from the middle of a backlog, and are remembered until receives get there; about
-/// 150 bytes of memory each.
+/// Messages of a shard that were removed from the middle of a backlog, until the upgrade to engine version 6 is finished.
 ///
 /// Beyond it: the admin API responds with status 503.
 pub const HOLES_MAX: usize = 250_000;
-/// Messages of a shard that have grown too old behind newer ones, and are remembered until receives get there.
+/// Messages that one command discards, erases, moves or makes ready.
 ///
-/// Beyond it: such messages count as ready until the newer ones are gone. No receive gets them.
-pub const AGED_HOLES_MAX: usize = 10_000;
+/// Beyond it: the next batch follows.
+pub const TAKE_MESSAGES_MAX: usize = 1_024;
+/// Seconds for which a shard keeps expired and discarded messages until it is told the broker's undo time.
+pub(crate) const TRASH_SECONDS_AT_FIRST: u32 = 86_400;
+/// Parts into which the expired and discarded messages of a queue are divided, about. One part gives way at a time.
+pub(crate) const TRASH_SPANS: u64 = 8;
+/// Lanes of such messages from which on a queue begins no further part.
+pub(crate) const TRASH_SEGMENTS_MAX: usize = 128;
 /// Places in a lane at which an old message follows a newer one, and whose age is known exactly.
 ///
 /// Beyond it: neighbours count as old as the older one, and their messages expire when they are first in line.

@@ -16,6 +16,7 @@ use crate::attributes::QueueId;
 use crate::catalogue::Change;
 use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::message::{DeliveryId, LaneId, QueueEpoch};
+use crate::take::{Chosen, Fate};
 use crate::tick::Tick;
 use crate::version::EngineVersion;
 
@@ -58,16 +59,20 @@ pub(crate) enum Action<'a> {
     Remove(&'a DeliveryId),
     /// Discards a message unless it is in flight or delayed.
     RemoveIfReady(&'a DeliveryId),
-    /// Discards a whole segment of rewind history.
-    RemoveSegment { queue: QueueId, segment: LaneId },
+    /// Discards a whole segment of rewind history or trash.
+    RemoveSegment { queue: QueueEpoch, segment: LaneId },
     /// Sends a dead letter back.
     Redrive { message: &'a DeliveryId, target: Option<QueueId> },
     /// Makes a message ready before its time.
     Return(&'a DeliveryId),
+    /// Gives chosen messages a fate.
+    Take { queue: QueueEpoch, fate: Fate, messages: &'a [Chosen] },
+    /// Sets for how long trash lanes keep a message.
+    KeepTrash(u32),
 }
 
 impl Command {
-    /// `ends_segment` says whether a place is behind all messages of a segment of rewind history.
+    /// `ends_segment` says whether a place is behind all messages of a segment.
     pub(crate) fn meaning(
         &self,
         engine: &EngineVersion,
@@ -100,7 +105,7 @@ impl Command {
             Self::Expire => Action::Expire,
             Self::Remove { ref message } => {
                 if engine.has_ledgers() && ends_segment(message) {
-                    Action::RemoveSegment { queue: message.queue.queue, segment: message.lane }
+                    Action::RemoveSegment { queue: message.queue, segment: message.lane }
                 } else if engine.has_conditional_remove() && message.generation == IF_READY {
                     Action::RemoveIfReady(message)
                 } else {
@@ -109,6 +114,8 @@ impl Command {
             }
             Self::Redrive { ref message, target } => Action::Redrive { message, target },
             Self::Return { ref message } => Action::Return(message),
+            Self::Take { queue, fate, ref messages } => Action::Take { queue, fate, messages },
+            Self::KeepTrash { seconds } => Action::KeepTrash(seconds),
         }
     }
 }

@@ -13,6 +13,8 @@ pub const ID_BYTES: usize = 48;
 pub(crate) const ID_ROW_BYTES: usize = 190;
 /// The tables of a lane that has records.
 pub(crate) const RECORD_TABLES_BYTES: usize = 192;
+/// The holes of a group within one chunk.
+pub(crate) const HOLES_BYTES: usize = 144;
 /// A record that is not delayed, without its timer.
 pub(crate) const RECORD_BYTES: usize = 110;
 /// A timer, with the overhead of the record or the block of delays that it belongs to.

@@ -77,11 +77,11 @@ pub enum VisibilityChange {
 /// What became of the message that an operator meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handled {
-    /// It is removed, or ready.
+    /// It is removed, moved or ready.
     Done,
     /// It is finished, or never existed.
     Missing,
-    /// It is ready already, or was handed out again in the meantime.
+    /// Its state does not allow that, or it cannot go to its target.
     Unsuited,
 }
 
@@ -109,6 +109,8 @@ pub enum Outcome {
     VisibilityChanged(Vec<VisibilityChange>),
     /// What became of the message that an operator meant.
     Handled(Handled),
+    /// One verdict for each chosen message, in order.
+    Taken(Vec<Handled>),
 }
 
 /// A message that moved to a dead-letter queue of the same shard.
@@ -242,6 +244,12 @@ impl Digest {
                 }
             }
             Outcome::Handled(handled) => _ = self.add(8).add(*handled as u64),
+            Outcome::Taken(verdicts) => {
+                self.add(9);
+                for verdict in verdicts {
+                    self.add(*verdict as u64);
+                }
+            }
         }
     }
 }

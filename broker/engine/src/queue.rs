@@ -31,7 +31,9 @@ mod schedules;
 mod send;
 mod stored_bytes;
 mod tables;
+mod take;
 mod trash;
+mod trash_lanes;
 mod visibility;
 mod watermarks;
 mod work;
@@ -63,12 +65,14 @@ pub(crate) use rows::{Standing, capture_contents};
 use schedules::Schedules;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
+pub(crate) use take::Found;
 use trash::Hidden;
 use watermarks::Watermarks;
 use work::Work;
 
 pub use demand::Demand;
 pub use redrive::RedriveProgress;
+pub use trash_lanes::{TrashLanes, TrashSegment};
 
 /// Where a standard queue keeps its delayed messages that have no group and no priority. One stays here after its delay only if
 /// it needs a timer for its time to live, and cannot have one in [`AGAIN_LANE`].
@@ -107,7 +111,7 @@ pub(crate) enum Cause {
     RedriveOne,
     /// A redrive of the whole queue sends it back, perhaps only if the dead letters of the target still come to this queue.
     RedriveAll { to_sources_only: bool },
-    /// It returns from the trash, and goes on with its old life. None: it is ready.
+    /// It returns from the trash, with its past. None: it is ready.
     Undo(Option<Hidden>),
 }
 
@@ -144,8 +148,8 @@ pub(crate) struct Context<'a> {
     pub(crate) steps: usize,
     /// Whether the shard has so much state in memory that nothing may be added which does not end by itself.
     pub(crate) is_crowded: bool,
-    /// Messages that may still go by their age from the middle of a backlog.
-    pub(crate) holes_left: usize,
+    /// For how long a message is kept that expires or is discarded now. 0: not at all, as before engine version 6.
+    pub(crate) trash_seconds: u32,
     /// The first body that counts toward the stored bytes of its queue; None: none does.
     pub(crate) counted_from: Option<BodyRef>,
 }
@@ -175,6 +179,10 @@ pub(crate) struct Queue {
     segments: BTreeMap<u64, LaneId>,
     /// Lanes of messages that a rewind brought back.
     rewound: BTreeSet<LaneId>,
+    /// Lanes of messages that have expired or were discarded, the oldest first.
+    trash: BTreeSet<LaneId>,
+    /// Whether engine version 6 is in force, which has such lanes.
+    pub(crate) has_trash_lanes: bool,
     /// Number of the latest rewind that was done.
     rewinds_done: u64,
     redrive: Task,
@@ -191,12 +199,14 @@ pub(crate) struct Queue {
     /// Receives that can be repeated, about the oldest first.
     attempts: VecDeque<Attempt>,
     rewindable: u64,
+    trashed: u64,
     stored: u64,
     in_flight: u64,
     /// Those of them that receivers have: the others wait for their retry.
     leased: u32,
     delayed: u64,
     records: usize,
+    /// Those of the records that stand for holes.
     holes: usize,
     stored_bytes: u64,
     /// The sum of [`Lane::memory_bytes`].
@@ -229,6 +239,8 @@ impl Queue {
             oldest_behind: BTreeSet::new(),
             segments: BTreeMap::new(),
             rewound: BTreeSet::new(),
+            trash: BTreeSet::new(),
+            has_trash_lanes: false,
             rewinds_done: 0,
             redrive: Task::default(),
             returns_to: None,
@@ -241,6 +253,7 @@ impl Queue {
             own_retention: None,
             attempts: VecDeque::new(),
             rewindable: 0,
+            trashed: 0,
             stored: 0,
             in_flight: 0,
             leased: 0,
@@ -361,7 +374,7 @@ impl Queue {
         let lowest = rank_of(DEFAULT_LANE);
         for (rank, _, id) in self.ready.iter().take_while(|(rank, ..)| *rank < lowest) {
             let lane = &self.lanes[id];
-            match taken.checked_sub(lane.tail - lane.fresh + (lane.returned() + lane.parked()) as u64) {
+            match taken.checked_sub(lane.untouched() + (lane.returned() + lane.parked()) as u64) {
                 Some(left) => taken = left,
                 None => return *rank,
             }

@@ -18,6 +18,7 @@ mod returns;
 mod rows;
 mod salvage;
 mod stray;
+mod take;
 mod tick;
 mod transfer;
 mod trash;
@@ -32,18 +33,18 @@ use crate::command::{Command, NewMessage};
 use crate::faults::{self, Fault};
 use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
-    AGED_HOLES_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
-    LANES_TOUCHED_MAX, RECORDS_CROWDED, STEPS_MAX,
+    DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
+    RECORDS_CROWDED, STEPS_MAX, TRASH_SECONDS_AT_FIRST,
 };
 use crate::meaning::Action;
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals};
-use crate::queue::{Cause, Context, Load, Move, Queue, relist};
+use crate::queue::{Cause, Context, Load, Move, Queue, Standing, relist};
 use crate::row::{Dirty, RowKey};
 use crate::trace::{Recorder, Step};
 use crate::version::EngineVersion;
 
-pub use crate::queue::{Demand, Next, RedriveProgress};
+pub use crate::queue::{Demand, Next, RedriveProgress, TrashLanes, TrashSegment};
 pub use budget::Admission;
 pub use headroom::Headroom;
 pub use stray::Stray;
@@ -59,6 +60,8 @@ pub struct Shard {
     /// Queues that are deleted and wait for their rows and bodies to be freed, a bounded step at a time.
     removed: BTreeMap<QueueEpoch, Queue>,
     trash: trash::Trash,
+    /// What the latest [`Command::KeepTrash`] has said.
+    trash_seconds: Option<u32>,
     due: BTreeSet<(u64, QueueId)>,
     /// Revision of the catalogue that this shard has.
     revision: u64,
@@ -120,7 +123,9 @@ impl Shard {
             | Action::Redrive { message, .. } => {
                 self.holder(message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
             }
+            Action::Take { queue, messages, .. } => self.take_pages(queue, messages),
             Action::Catalogue { .. }
+            | Action::KeepTrash(_)
             | Action::Raise(_)
             | Action::Send { .. }
             | Action::Tick { .. }
@@ -135,7 +140,10 @@ impl Shard {
 
     fn meaning_of<'a>(&self, command: &'a Command) -> Action<'a> {
         command.meaning(&self.engine, |place| {
-            self.queues.get(&place.queue.queue).is_some_and(|queue| queue.is_end_of_segment(place))
+            let queue = self
+                .reachable(place.queue)
+                .filter(|(_, it)| *it == Standing::Live || self.engine.has_takes());
+            queue.is_some_and(|(queue, _)| queue.is_end_of_segment(place))
         })
     }
 
@@ -181,7 +189,7 @@ impl Shard {
             let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
             all.for_each(|queue| queue.reset_stored_bytes(&mut self.dirty));
         }
-        let has_room = self.sizes.holes < HOLES_MAX;
+        let has_room = self.engine.has_takes() || self.sizes.holes < HOLES_MAX;
         let outcome = match self.meaning_of(command) {
             Action::Catalogue { revision, is_complete, changes } => {
                 self.take_catalogue(revision, is_complete, changes);
@@ -246,13 +254,19 @@ impl Shard {
                 })
                 .unwrap_or(MISSING),
             Action::RemoveSegment { queue, segment } => {
-                self.on_queue(queue, pages, |queue, context| queue.drop_segment(segment, context));
+                self.on_epoch(queue, pages, |queue, context| queue.drop_segment(segment, context));
                 Outcome::Handled(Handled::Done)
             }
             Action::Redrive { message, target } => self.redrive_one(message, target, has_room, pages),
             Action::Return(message) => self
                 .on_queue(message.queue.queue, pages, |queue, context| queue.return_early(message, context))
                 .map_or(MISSING, Outcome::Handled),
+            Action::Take { queue, fate, messages } => Outcome::Taken(self.take(queue, fate, messages, pages)),
+            Action::KeepTrash(seconds) if self.engine.has_takes() => {
+                self.trash_seconds = Some(seconds);
+                Outcome::Handled(Handled::Done)
+            }
+            Action::KeepTrash(_) => Outcome::Handled(Handled::Unsuited),
         };
         self.conclude(outcome)
     }
@@ -300,6 +314,19 @@ impl Shard {
         if self.engine.has_lineages() && !before.has_lineages() {
             self.begin_lineages();
         }
+        if self.engine.has_takes() && !before.has_takes() {
+            for id in Vec::from_iter(self.queues()) {
+                self.on_queue(id, &Pages::default(), |queue, _| queue.begin_trash_lanes());
+            }
+            for epoch in Vec::from_iter(self.trash()) {
+                self.on_trashed(epoch, &Pages::default(), |queue, _| queue.begin_trash_lanes());
+            }
+        }
+    }
+
+    /// For how many seconds it keeps a message that expires or is discarded now.
+    pub fn trash_seconds(&self) -> u32 {
+        if self.engine.has_takes() { self.trash_seconds.unwrap_or(TRASH_SECONDS_AT_FIRST) } else { 0 }
     }
 
     /// What records the events of traced queues.
@@ -392,6 +419,7 @@ impl Shard {
         pages: &Pages,
         operation: impl FnOnce(&mut Queue, &mut Context<'_>) -> T,
     ) -> Option<T> {
+        let trash_seconds = self.trash_seconds();
         let queue = self.queues.get_mut(&id)?;
         let sizes = queue.sizes();
         let totals = queue.totals;
@@ -406,7 +434,7 @@ impl Shard {
             trace: self.trace.of(id, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: self.sizes.records.saturating_sub(self.sizes.delayed) >= RECORDS_CROWDED,
-            holes_left: AGED_HOLES_MAX.saturating_sub(self.sizes.holes),
+            trash_seconds,
             counted_from: self.counted_from,
         };
         let result = operation(queue, &mut context);
@@ -455,6 +483,8 @@ impl Shard {
     /// Takes messages that queues gave up into their dead-letter queues. Limits of the target do not hold here: a
     /// message that is refused by both would be lost.
     fn finish_moves(&mut self) {
+        // An arrival has no pages at hand, so it must not look for one that the command has named.
+        let named = std::mem::take(&mut self.prepared.named);
         for mut message in std::mem::take(&mut self.prepared.moves) {
             if let Cause::Undo(_) = message.cause {
                 self.finish_return(message);
@@ -499,6 +529,7 @@ impl Shard {
             let step = given_up.map_or(Step::Redriven(to), |it| Step::DeadLettered(to, it.reason));
             self.trace.add_move(Moved { from, to, body }, self.stamp_ms, step);
         }
+        self.prepared.named = named;
     }
 
     /// The shared lane that a message takes in its target. It keeps its exact group if redrives can bring it to a queue that limits groups.

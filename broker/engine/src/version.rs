@@ -64,6 +64,9 @@ const WHOLE_RETURNS_SINCE: u32 = 5;
 /// The first version under which all leaders hold deletes back for a backup, so that it can insist on shards that fit together.
 pub const CONSISTENT_BACKUPS_SINCE: u32 = 6;
 
+/// The first version with [`Command::Take`](crate::command::Command::Take), with trash lanes, and with holes that are bits.
+pub const TAKE_SINCE: u32 = 6;
+
 const LINEAGES_SINCE: u32 = 6;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
@@ -171,6 +174,11 @@ impl EngineVersion {
     /// Whether a shard tells the deduplication ids that a job has left from those of other messages, when an atomic send puts it back.
     pub(crate) fn has_lineages(&self) -> bool {
         self.number >= LINEAGES_SINCE
+    }
+
+    /// See [`TAKE_SINCE`].
+    pub(crate) fn has_takes(&self) -> bool {
+        self.number >= TAKE_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

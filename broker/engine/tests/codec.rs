@@ -12,10 +12,11 @@ use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue, MessageHead, TAGS_MAX};
-use cmq_engine::limits::{ENTRY_BODIES_MAX, LOG_INDEX_MAX, PRIORITY_MAX, REWINDS_MAX};
+use cmq_engine::limits::{ENTRY_BODIES_MAX, LOG_INDEX_MAX, PRIORITY_MAX, REWINDS_MAX, TAKE_MESSAGES_MAX};
 use cmq_engine::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::{RedriveProgress, Shard};
+use cmq_engine::take::{Chosen, Fate};
 use cmq_engine::version::EngineVersion;
 use proptest::prelude::*;
 
@@ -89,6 +90,24 @@ fn stale_handle() -> impl Strategy<Value = StaleHandle> {
     prop_oneof![Just(StaleHandle::Refuse), Just(StaleHandle::Accept)]
 }
 
+fn take() -> impl Strategy<Value = Command> {
+    let plain = vec![Fate::Discard, Fate::Erase, Fate::Finish, Fate::FinishIfReady, Fate::MakeReady];
+    let fate = prop_oneof![
+        prop::sample::select(plain),
+        any::<Option<u32>>().prop_map(|to| Fate::Move(to.map(QueueId)))
+    ];
+    let chosen = (delivery(), 0..=LOG_INDEX_MAX, 0..ENTRY_BODIES_MAX as u16, prop::option::of(text()))
+        .prop_map(|(DeliveryId { lane, sequence, generation, .. }, index, position, group)| Chosen {
+            lane,
+            sequence,
+            generation,
+            body: BodyRef { index, position },
+            group,
+        });
+    (delivery(), fate, prop::collection::vec(chosen, 0..20))
+        .prop_map(|(DeliveryId { queue, .. }, fate, messages)| Command::Take { queue, fate, messages })
+}
+
 fn command() -> impl Strategy<Value = Command> {
     let rewind = any::<(u64, u64)>().prop_map(|(number, start_ms)| Rewind { number, start_ms });
     let redrive = prop::option::of(any::<(u64, Option<u32>, [bool; 2], u64, Option<u16>, u16)>().prop_map(
@@ -130,6 +149,8 @@ fn command() -> impl Strategy<Value = Command> {
             }
         ),
         Just(Command::Expire),
+        take(),
+        any::<u32>().prop_map(|seconds| Command::KeepTrash { seconds }),
         engine_version().prop_map(Command::Raise),
         delivery().prop_map(|message| Command::Remove { message }),
         delivery().prop_map(|message| Command::Return { message }),
@@ -355,6 +376,19 @@ fn busy_shard() -> Vec<(RowKey, Vec<u8>)> {
         is_complete: false,
         changes: vec![Change::Remove { queue: QueueId(3) }],
     };
+    // Every second message of the last send, which leaves holes and fills a trash lane.
+    let chosen = |at: u16| Chosen {
+        lane: LaneId(0),
+        sequence: at.into(),
+        generation: 0,
+        body: BodyRef { index: 15, position: at },
+        group: None,
+    };
+    let (queue, messages) =
+        (QueueEpoch { queue: QueueId(5), epoch: 0 }, (1..700).step_by(2).map(chosen).collect());
+    let plain = NewMessage { delay_ms: None, ..message(10) };
+    let later =
+        Command::Catalogue { revision: 3, is_complete: false, changes: vec![put(5, QueueKind::Standard, 0)] };
     let steps = [
         (0, Command::Catalogue { revision: 1, is_complete: true, changes }),
         (5, send(4)),
@@ -368,6 +402,11 @@ fn busy_shard() -> Vec<(RowKey, Vec<u8>)> {
         (8_000, receive(4)),
         (9_000, receive(1)),
         (9_010, removal),
+        (9_020, Command::Raise(EngineVersion { number: 6, program: "test".into() })),
+        (9_030, later),
+        (9_040, Command::Send { queue: queue.queue, messages: vec![plain; 700] }),
+        (9_050, Command::KeepTrash { seconds: 60 }),
+        (9_060, Command::Take { queue, fate: Fate::Discard, messages }),
     ];
     let mut chunks = Vec::new();
     for (index, (stamp_ms, command)) in (1..).zip(&steps) {
@@ -380,6 +419,7 @@ fn busy_shard() -> Vec<(RowKey, Vec<u8>)> {
         let (_, effects) = shard.apply(command, BodyRef { index, position: 0 }, &pages);
         chunks.extend(effects.closed_chunks);
     }
+    assert_eq!(shard.trash_lanes(queue).discarded, 350);
     shard.export()
 }
 
@@ -496,9 +536,27 @@ fn damaged_rows_are_refused_or_read() {
 }
 
 #[test]
+fn a_take_costs_a_few_bytes_a_message_and_has_a_limit() {
+    let chosen = |at: u64| Chosen {
+        lane: LaneId(70_000),
+        sequence: 5_000_000_000 + 3 * at,
+        generation: 0,
+        body: BodyRef { index: 9_000_000_000 + at, position: 0 },
+        group: None,
+    };
+    for (count, is_taken) in [(TAKE_MESSAGES_MAX, true), (TAKE_MESSAGES_MAX + 1, false)] {
+        let (queue, mut out) = (QueueEpoch { queue: QueueId(1), epoch: 0 }, Writer::default());
+        Command::Take { queue, fate: Fate::Erase, messages: (0..count as u64).map(chosen).collect() }
+            .encode(&mut out);
+        assert!(out.bytes.len() <= 12 * count, "{} bytes", out.bytes.len());
+        assert_eq!(Command::decode(&mut Reader::new(&out.bytes, "a command")).is_ok(), is_taken);
+    }
+}
+
+#[test]
 fn counts_are_not_trusted_with_memory() {
-    // A send, a delete and a catalogue command that claim 2^60 items.
-    for head in [&[2, 1][..], &[4, 0], &[1, 1, 1]] {
+    // A send, a delete, a catalogue command and a take that claim 2^60 items.
+    for head in [&[2, 1][..], &[4, 0], &[1, 1, 1], &[13, 1, 0, 0]] {
         let mut out = Writer::default();
         out.bytes.extend_from_slice(head);
         out.int(1 << 60);

@@ -1,5 +1,6 @@
 //! The bounds of a shard: what is beyond them is refused, what does not add to them goes on, and room comes back.
 
+mod holes;
 mod ticks;
 mod transfers;
 mod version_2;

@@ -5,6 +5,7 @@ mod browse;
 mod cases;
 mod reference;
 mod replica;
+mod take;
 mod trash;
 mod workload;
 mod world;
@@ -89,6 +90,11 @@ fn each_fault_is_found() {
         Fault::MoveCounted,
         Fault::FloorForgotten,
         Fault::RestoreKeepsAge,
+        Fault::ErasedStaysInHistory,
+        Fault::TakeIgnoresAddress,
+        Fault::HolesForgotten,
+        Fault::HolesFreedAgain,
+        Fault::TrashEndsEarly,
     ] {
         activate(Some(fault));
         let is_found = finds_a_fault();

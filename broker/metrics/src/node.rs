@@ -50,6 +50,8 @@ pub struct NodeFigures {
     pub takes_sends: bool,
     /// Whether it is known to hold damaged data.
     pub is_damaged: bool,
+    /// About what the trash takes of it.
+    pub trash_bytes: u64,
     /// How its memory is split.
     pub memory: Option<MemoryBudget>,
 }

@@ -26,6 +26,12 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
             pressure.reserve_bytes as f64,
         ),
         takes_sends,
+        gauge(
+            "cmq_storage_trash_bytes",
+            "About how many bytes of the volume the trash takes: purged, deleted, expired and discarded messages. They give way when \
+             live messages need the room.",
+            figures.trash_bytes as f64,
+        ),
         gauge("cmq_storage_log_bytes", "Bytes of the log's segments.", pressure.log_bytes as f64),
         gauge(
             "cmq_storage_log_segments",

@@ -56,10 +56,11 @@ pub struct RestoreArgs {
     /// or a managed identity of Azure.
     #[arg(long)]
     pub instance_metadata: bool,
-    /// Let retention count from the send, so that a broker deletes the messages that are past it when it starts.
+    /// Let retention count from the send, so that the messages that are past it expire when a broker starts.
     #[arg(long, conflicts_with = "keep_expired")]
     pub drop_expired: bool,
-    /// Keep every message: each gets one full retention from now on, and the trash its full time. This is the default.
+    /// Keep every message: each gets one full retention from now on, and each purge or deletion its full time in the trash. What had
+    /// expired or was discarded stays there only for the rest of its time. This is the default.
     #[arg(long)]
     pub keep_expired: bool,
 }

@@ -54,9 +54,10 @@ use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, CatalogueOutcome};
 use cmq_engine::command::{NewMessage, StaleHandle};
-use cmq_engine::message::{BodyRef, DeliveryId};
+use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, Refusal, VisibilityChange};
 use cmq_engine::shard::Counts;
+use cmq_engine::take::{Chosen, Fate};
 use cmq_storage::{Batch, StoreError};
 
 pub use fatal::Fatal;
@@ -196,6 +197,24 @@ pub enum Request {
         /// Its body.
         body: Bytes,
     },
+    /// Give chosen messages of one epoch the same fate.
+    Take {
+        /// The shard that has them.
+        shard: GroupId,
+        /// Their epoch, live or in the trash.
+        queue: QueueEpoch,
+        /// What becomes of them.
+        fate: Fate,
+        /// At most [`TAKE_MESSAGES_MAX`](cmq_engine::limits::TAKE_MESSAGES_MAX).
+        messages: Vec<Chosen>,
+    },
+    /// Set for how long a shard keeps what expires or is discarded from now on.
+    KeepTrash {
+        /// The shard.
+        shard: GroupId,
+        /// 0: not at all.
+        seconds: u32,
+    },
     /// Finish a message whatever its state.
     Remove {
         /// The shard that has it.
@@ -268,7 +287,9 @@ pub enum Reply {
     Deleted(Vec<Deleted>),
     /// To [`Request::ChangeVisibility`]: one verdict a delivery.
     VisibilityChanged(Vec<VisibilityChange>),
-    /// To [`Request::Remove`], [`Request::Return`] and [`Request::Redrive`].
+    /// To [`Request::Take`]: one verdict a message.
+    Taken(Vec<Handled>),
+    /// To [`Request::KeepTrash`], [`Request::Remove`], [`Request::Return`] and [`Request::Redrive`].
     Handled(Handled),
     /// To [`Request::Count`].
     Counted(Counts),

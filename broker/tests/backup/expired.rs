@@ -39,10 +39,18 @@ fn filled(place: &Path) -> Broker {
 }
 
 /// Makes a backup that is five days old.
+/// Makes a backup that is five days old.
 fn back_up(broker: &Broker, place: &Path) {
+    back_up_now(broker, place);
+    aged::age(&place.join("backup"), 5);
+}
+
+/// Returns what the command has said.
+fn back_up_now(broker: &Broker, place: &Path) -> String {
     let (from, file) = (format!("http://{}", broker.admin_address()), place.join("backup"));
-    assert!(tool(&["backup", "--from", &from, "--to", text(&file)]).status.success());
-    aged::age(&file, 5);
+    let output = tool(&["backup", "--from", &from, "--to", text(&file)]);
+    assert!(output.status.success());
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
 /// The restored broker, and the warnings of the restore.
@@ -92,4 +100,17 @@ fn the_trash_gets_its_full_time() {
     advance(&new, "23h");
     assert_eq!(new.post(&format!("/api/v1/trash/{}/undo", entry(&new)["id"]), "{}").0, 200);
     wait_until("the messages are back", || held(&new, "orders") == 20);
+}
+
+#[test]
+fn what_had_expired_stays_in_the_trash() {
+    let place = tempfile::tempdir().unwrap();
+    let old = filled(place.path());
+    advance(&old, "4d");
+    let report = back_up_now(&old, place.path());
+    assert!(report.contains("20 stored messages, and 20 more in the trash"), "{report}");
+    let (new, _) = restore(place.path(), "new", &[]);
+    assert_eq!([held(&new, "orders"), held(&new, "audit")], [0, 20]);
+    let places = get(&new, "places?queue=orders")["places"].take();
+    assert!(places[0]["kind"] == "expired" && places[0]["messages"] == 20, "{places}");
 }

@@ -230,6 +230,7 @@ async fn a_search_for_an_id_ends_when_the_message_is_found_or_gone() {
     let [gone, here] = [0_usize, 1].map(|at| listed[at]["id"].as_str().unwrap());
     let path = format!("queues/q/messages/{gone}");
     assert_eq!(broker.ask("DELETE", &format!("/api/v1/{path}"), BY).await.0, 200);
+    assert_eq!(broker.ask("DELETE", "/api/v1/trash", BY).await.0, 200);
     // More than one call looks at.
     let bodies = [&b"x"[..]; 16];
     for _ in 0..=CALL_LOOKS_MAX / (100 * bodies.len()) {
@@ -253,10 +254,10 @@ async fn queues_are_purged_and_rewound() {
     broker.service.queues().delete("q", &[&taken[0].receipt_handle], StaleHandle::Refuse).await.unwrap()[0]
         .as_ref()
         .unwrap();
-    // Deleted by an operator is deleted: a rewind brings both back.
+    // What an operator deletes goes to the trash, so a rewind brings back only the first.
     let second = broker.messages("q", "").await[0]["ref"].as_str().unwrap().to_owned();
     assert_eq!(broker.ask("DELETE", &format!("/api/v1/queues/q/messages/{second}"), BY).await.0, 200);
-    assert_eq!(broker.get("queues/q").await["counts"]["rewindable"], 2);
+    assert_eq!(broker.get("queues/q").await["counts"]["rewindable"], 1);
 
     let start = taken[0].sent_ms / 1_000;
     let rewind = "/api/v1/queues/q/rewind";
@@ -270,7 +271,8 @@ async fn queues_are_purged_and_rewound() {
     assert_eq!((status, &value["error"]["code"]), (413, &json!("unreadable_body")), "{value}");
     let (status, value) = broker.ask_with("POST", rewind, BY, &format!("{{\"start\":{start}}}")).await;
     assert_eq!((status, &value["done"]), (200, &json!("rewound")), "{value}");
-    timeout(SOON, async { while broker.messages("q", "state=ready").await.len() < 2 {} }).await.unwrap();
+    timeout(SOON, async { while broker.messages("q", "state=ready").await.is_empty() {} }).await.unwrap();
+    assert_eq!(broker.messages("q", "").await.len(), 1);
 
     assert_eq!(broker.refused("POST", "queues/q/purge", "").await, "403 header_missing");
     assert_eq!(broker.ask("POST", "/api/v1/queues/q/purge", BY).await.0, 200);

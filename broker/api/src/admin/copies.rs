@@ -6,7 +6,8 @@ use cmq_admin::MessageList;
 use cmq_admin::people::Role;
 use cmq_admin::topics::CopiesDone;
 use cmq_cluster::types::ServiceError;
-use cmq_cluster::walk::{PAGE_MESSAGES_MAX, TriageError};
+use cmq_cluster::walk::TriageError;
+use cmq_engine::limits::TAKE_MESSAGES_MAX;
 use cmq_triage::Selection;
 use tokio::time::Instant;
 
@@ -82,7 +83,7 @@ pub(super) fn routes() -> Vec<Route> {
         .for_teams()
         .walks()
         .query(SELECTION)
-        .about("Delete parked copies. Repeat the call as for `redriveParked`."),
+        .about("Move parked copies to the trash. Repeat the call as for `redriveParked`."),
         Route::new(
             "POST /topics/{topic}/subscriptions/{name}/dead-letters/redrive",
             "redriveDeadLetters",
@@ -165,7 +166,6 @@ fn selection(call: &Call) -> Result<Selection, ApiError> {
         return Err(ApiError::body("this call takes no body", "filters as parameters of the URL"));
     }
     let (mut selection, _) = read_query(&call.query, call.shows_bodies())?;
-    selection.query.limit =
-        call.query.number(RATE.name).map_or(PAGE_MESSAGES_MAX, |rate| PAGE_MESSAGES_MAX.min(rate as usize));
+    selection.query.limit = call.query.number(RATE.name).map_or(TAKE_MESSAGES_MAX, |rate| rate as usize);
     Ok(selection)
 }

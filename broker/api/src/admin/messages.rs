@@ -15,7 +15,7 @@ use super::operations::redrive_target;
 
 const PREFIX_BYTES_DEFAULT: u64 = 256;
 /// A time below this would be in 1973, so its sender means seconds.
-const UNIX_MS_MIN: u64 = 100_000_000_000;
+pub(super) const UNIX_MS_MIN: u64 = 100_000_000_000;
 
 pub(super) const ID: Parameter = Parameter::new("id", Any, "Only the message with this CMQ or SQS id.");
 pub(super) const GROUP: Parameter = Parameter::new("group", Text(128), "Only this message group.");
@@ -99,8 +99,8 @@ pub(super) fn routes() -> Vec<Route> {
             .for_teams()
             .walks()
             .about(
-                "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
-                 back, without its delay.",
+                "Delete a message in any state. Its receipt handle becomes invalid. It goes to the trash, \
+                 from where `moveMessages` brings it back, without its delay.",
             ),
         Route::new("POST /queues/{queue}/messages/{ref}/return", "returnMessage", Change, make_ready)
             .role(Role::Operate)
@@ -116,7 +116,7 @@ pub(super) fn routes() -> Vec<Route> {
             .for_teams()
             .walks()
             .optional_body::<RedriveRequest>()
-            .about("Send one dead letter back. It must be ready."),
+            .about("Send one dead letter back, or move a message to the queue in `to`. It must be ready."),
     ]
 }
 
@@ -180,9 +180,8 @@ pub(super) fn read_query(query: &Query, shows_bodies: bool) -> Result<(Selection
             ready: visits("ready"),
             in_flight: visits("in_flight"),
             delayed: visits("delayed"),
-            deleted: false,
+            ..Visited::NONE
         },
-        limit: query.limit(),
         cursor,
         sent_after_ms: time("sent_after")?,
         sent_before_ms: time("sent_before")?,
@@ -190,6 +189,7 @@ pub(super) fn read_query(query: &Query, shows_bodies: bool) -> Result<(Selection
         id,
         group: text("group"),
         body,
+        ..MessageQuery::all(query.limit())
     };
     let mut selection = Selection::from(messages);
     [selection.contains, selection.search, selection.attribute, selection.source, selection.cause] =

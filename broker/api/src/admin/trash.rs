@@ -25,10 +25,13 @@ pub(super) fn routes() -> Vec<Route> {
             ),
         Route::new("DELETE /trash/{entry}", "eraseTrashEntry", Change, erase)
             .for_teams()
-            .about("Erase one entry of the trash for good."),
+            .about("Erase one entry of the trash for good, with the messages that had expired or were discarded before."),
         Route::new("DELETE /trash", "emptyTrash", Change, empty)
             .for_teams()
-            .about("Erase all entries of the trash for good. A team erases only its own."),
+            .about(
+                "Erase all entries of the trash for good, and all expired and discarded messages. A team \
+                 erases only its own.",
+            ),
     ]
 }
 

@@ -29,19 +29,19 @@ pub(crate) struct Export {
 }
 
 impl Export {
-    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let (client, path) = self.listing.connect(target).await?;
+    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let holder = self.listing.connect(target).await?;
         ensure!(
-            client.broker().await?.shows_bodies,
+            holder.client.broker().await?.shows_bodies,
             "this broker hides bodies (--admin-bodies off); `cmq peek --all -o json` lists the rest"
         );
-        let pages = Pages::new(&client, path.with("body", "full"));
+        let pages = self.listing.pages(&holder, |path| path.with("body", "full")).await?;
         let exported = match self.to.filter(|to| to != "-") {
             Some(to) => save(pages, &to, terminal).await?,
             None => write_lines(pages, terminal::write).await?,
         };
         if exported.messages == 0 {
-            self.listing.note_none_found();
+            self.listing.note_none_found(&holder);
         }
         Ok(Outcome::success_if(exported.messages > 0 && exported.corrupt == 0))
     }

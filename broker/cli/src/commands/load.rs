@@ -1,6 +1,7 @@
 //! `cmq load`: sends the messages of a file to a queue, in the order of the file.
 
-mod entry;
+pub(super) mod batches;
+pub(super) mod entry;
 mod exported;
 mod objects;
 mod records;
@@ -12,22 +13,21 @@ use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::Args;
 use cmq_admin::{QueueDetails, QueueKind};
 use serde_json::json;
-use tokio::signal::ctrl_c;
 
 use super::Outcome;
-use super::send::{BATCH_MAX, announced_stdin};
-use crate::client::{ApiError, Path};
+use super::send::announced_stdin;
+use crate::client::Path;
 use crate::destination::Destination;
 use crate::input;
 use crate::retry::{self, Retry};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, note, progress};
-use records::{Record, Records};
+use crate::terminal::{Terminal, note};
+use records::Records;
 
 #[derive(Args)]
 pub(crate) struct Load {
@@ -59,7 +59,7 @@ impl Load {
             .with_context(|| format!("nothing was loaded from {}", input::name(&self.file)))?;
         records.warnings().for_each(note);
         let destination = Destination::new(client, &self.queue, is_fifo, Retry::new(retry::BRIEF));
-        let loaded = send(&destination, records).await?;
+        let loaded = batches::send(&destination, records).await?;
         terminal.show(
             &json!({"queue": self.queue, "loaded": loaded}),
             [format!("Loaded {} into {}.", count(loaded, "message"), self.queue)],
@@ -69,42 +69,5 @@ impl Load {
 
     fn open(&self) -> Result<Box<dyn Read>> {
         Ok(if self.file == *"-" { Box::new(announced_stdin()) } else { Box::new(File::open(&self.file)?) })
-    }
-}
-
-async fn send(destination: &Destination<'_>, mut records: Records) -> Result<u64> {
-    let progress = progress("{bar:30} {human_pos} of {human_len} messages");
-    progress.set_length(records.total());
-    let mut interrupt = std::pin::pin!(ctrl_c());
-    loop {
-        let batch = records.next_batch(BATCH_MAX)?;
-        if batch.is_empty() {
-            return Ok(progress.position());
-        }
-        let mut pending = Vec::from_iter(&batch);
-        let result = tokio::select! {
-            result = store(destination, &mut pending) => result,
-            _ = &mut interrupt => Err(anyhow!("interrupted")),
-        };
-        progress.inc((batch.len() - pending.len()) as u64);
-        result.map_err(|error| {
-            let place = pending.first().map(|record| record.place()).unwrap_or_default();
-            let loaded = count(progress.position(), "message");
-            anyhow!("{place}: {error:#}\nLoaded {loaded}. For the rest, repeat with {}.", place.flags())
-        })?;
-    }
-}
-
-/// The broker refuses a whole batch for one invalid message. Sending them singly finds its line.
-async fn store(destination: &Destination<'_>, pending: &mut Vec<&Record>) -> Result<()> {
-    match destination.store(pending).await {
-        Err(error) if ApiError::code_of(&error) == Some("invalid_body") => {
-            while let Some(&first) = pending.first() {
-                destination.store(&mut vec![first]).await?;
-                pending.remove(0);
-            }
-            Ok(())
-        }
-        result => result,
     }
 }

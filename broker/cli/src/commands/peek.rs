@@ -7,8 +7,8 @@ use anyhow::Result;
 use clap::Args;
 
 use super::Outcome;
-use crate::client::{Client, Path};
-use crate::listing::{Listing, Pages};
+use crate::client::Path;
+use crate::listing::Listing;
 use crate::target::Target;
 use crate::terminal::{Terminal, message, note, progress};
 
@@ -33,20 +33,23 @@ pub(crate) struct Peek {
 }
 
 impl Peek {
-    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let (client, path) = self.listing.connect(target).await?;
-        if !client.broker().await?.shows_bodies {
+    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let holder = self.listing.connect(target).await?;
+        let shows_bodies = holder.client.broker().await?.shows_bodies;
+        if !shows_bodies {
             note("This broker hides bodies and attributes (--admin-bodies off).");
-            return self.show(&client, path, terminal).await;
         }
-        let path = path.with("body", "full");
         // Scripts that pipe the output rely on the stored body.
-        let decodes = !self.raw && (stdout().is_terminal() || self.listing.is_search());
-        self.show(&client, path.with_optional("decode", decodes.then_some(true)), terminal).await
-    }
-
-    async fn show(&self, client: &Client, path: Path, terminal: &Terminal) -> Result<Outcome> {
-        let mut pages = Pages::new(client, path).up_to(if self.all { usize::MAX } else { self.limit.get() });
+        let decodes = shows_bodies && !self.raw && (stdout().is_terminal() || self.listing.is_search());
+        let with_bodies = |path: Path| {
+            path.with_optional("body", shows_bodies.then_some("full"))
+                .with_optional("decode", decodes.then_some(true))
+        };
+        let mut pages = self.listing.pages(&holder, with_bodies).await?.up_to(if self.all {
+            usize::MAX
+        } else {
+            self.limit.get()
+        });
         let preview_bytes = (!self.full).then_some(PREVIEW_BYTES);
         let (progress, mut shown) = (progress("{msg}").with_message(pages.progress()), 0);
         while let Some(messages) = pages.next().await? {
@@ -57,7 +60,7 @@ impl Peek {
         }
         drop(progress);
         if shown == 0 {
-            self.listing.note_none_found();
+            self.listing.note_none_found(&holder);
         } else if pages.has_more() {
             note("There may be more: pass --limit or --all.");
         }

@@ -9,19 +9,22 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
-use cmq_admin::{Redrive as Task, RedriveRequest, RedriveState};
+use cmq_admin::places::{self as api, PlaceKind, Places};
+use cmq_admin::{MessageDone, QueueDetails, QueueKind, Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
 use serde_json::json;
 
 use super::Outcome;
-use crate::client::{Client, Path};
+use crate::client::{ApiError, Client, Path, UnknownCall};
+use crate::job::{Action, Job, Tally};
 use crate::listing::find_reference;
-use crate::selection::{Selection, Tally};
-use crate::subscription::{self, Subscription};
+use crate::places::{self, ANYWHERE, Holder, Within};
+use crate::selection::Selection;
+use crate::subscription::Subscription;
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, note, progress};
-use ids::{Ids, redrive_one};
+use ids::Ids;
 use live::LiveRedrive;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -35,14 +38,16 @@ pub(crate) struct Redrive {
     to: Option<String>,
     #[command(flatten)]
     selection: Selection,
+    #[command(flatten)]
+    within: Within,
     /// Move only the messages whose ids are in this file, one per line; - for standard input
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["selection", "stop"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["selection", "places", "stop"])]
     ids: Option<PathBuf>,
     /// Move at most this many messages a second, up to 500 [default: no limit]
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=500))]
     rate: Option<u16>,
     /// Stop the running redrive of a whole queue; Ctrl-C does not stop it
-    #[arg(long, conflicts_with_all = ["to", "selection", "rate"])]
+    #[arg(long, conflicts_with_all = ["to", "selection", "places", "rate"])]
     stop: bool,
 }
 
@@ -55,60 +60,94 @@ struct GivenNames {
 impl Redrive {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let given = GivenNames { source: self.queue.clone(), to: self.to.clone() };
-        match subscription::connect(target, &mut self.queue).await? {
-            (client, Some(subscription)) => self.redrive_subscription(&client, &subscription, terminal).await,
-            (client, None) => self.redrive_queue(&client, target, &given, terminal).await,
+        let holder = Holder::connect(target, &self.queue, self.within.is_given()).await?;
+        ensure!(
+            holder.home() == PlaceKind::Queue || self.to.is_none() && self.ids.is_none() && !self.stop,
+            "--to, --ids and --stop need a queue; leave them out for a subscription"
+        );
+        if let Some(to) = &mut self.to {
+            holder.client.resolve_queue(to).await?;
+        }
+        let selection = self.selection.resolve(&holder.client).await?;
+        let kinds = self.within.kinds(&[holder.home()], ANYWHERE)?;
+        match &holder.subscription {
+            Some(subscription) if !self.within.is_given() => {
+                self.redrive_subscription(&holder, subscription, selection, terminal).await
+            }
+            None if kinds == [PlaceKind::Queue] => {
+                self.redrive_queue(&holder, selection, target, &given, terminal).await
+            }
+            _ => {
+                let job = self.job(&holder.client, holder.places(&kinds).await?, selection);
+                let to = self.to.as_deref().unwrap_or("where they came from");
+                let question = |messages| format!("This moves {messages} to {to}.");
+                self.show_selected(
+                    &holder,
+                    &job.ask_and_run(Action::Move, terminal, question).await?,
+                    terminal,
+                )
+            }
         }
     }
 
     async fn redrive_subscription(
-        self,
-        client: &Client,
+        &self,
+        holder: &Holder,
         subscription: &Subscription,
+        selection: api::Selection,
         terminal: &Terminal,
     ) -> Result<Outcome> {
-        ensure!(
-            self.to.is_none() && self.ids.is_none() && !self.stop,
-            "--to, --ids and --stop need a queue; leave them out for a subscription"
-        );
-        let status = subscription.status();
+        let (client, status) = (&holder.client, subscription.status());
+        let source = holder.name.clone();
+        let is_own = |given: &String| *given == source || *given == subscription.to_string();
         // Dead letters go first. Otherwise a parked copy that fails again could be found among them.
-        let dead = self.in_steps(client, subscription.path("dead-letters/redrive")).await?;
-        let parked = self.in_steps(client, subscription.path("parked/redrive")).await?;
+        let dead = match status
+            .dead_letter_queue
+            .as_ref()
+            .filter(|_| selection.source.as_ref().is_none_or(is_own))
+        {
+            Some(queue) => {
+                match self
+                    .move_from(client, queue, api::Selection { source: Some(source), ..selection.clone() })
+                    .await
+                {
+                    // A subscription may name a dead-letter queue that does not exist yet.
+                    Err(error) if ApiError::code_of(&error) == Some("queue_not_found") => Tally::default(),
+                    dead => dead?,
+                }
+            }
+            None => Tally::default(),
+        };
+        let parked =
+            self.job(client, holder.places(&[PlaceKind::Parked]).await?, selection).run(Action::Move).await?;
         let (moved, kept) = (dead.done + parked.done, dead.kept + parked.kept);
         let mut what = count(parked.done, "parked message");
         what.extend(
             status.dead_letter_queue.as_ref().map(|_| format!(" and {}", count(dead.done, "dead letter"))),
         );
-        let mut lines = vec![format!("Sent {what} back to {subscription}.")];
-        if kept > 0 {
-            lines.push(format!(
-                "Kept {} that it cannot take; read them with `cmq peek`.",
-                count(kept, "message")
-            ));
-        }
         terminal.show(
             &json!({"topic": status.topic, "subscription": status.name, "moved": moved, "kept": kept}),
-            lines,
+            [format!("Sent {what} back to {subscription}.")]
+                .into_iter()
+                .chain(dead.kept_line())
+                .chain(parked.kept_line()),
         )?;
         Ok(Outcome::success_if(kept == 0 && (moved > 0 || self.selection.is_all())))
     }
 
     async fn redrive_queue(
-        mut self,
-        client: &Client,
+        &self,
+        holder: &Holder,
+        selection: api::Selection,
         target: &Target,
         given: &GivenNames,
         terminal: &Terminal,
     ) -> Result<Outcome> {
-        if let Some(to) = &mut self.to {
-            client.resolve_queue(to).await?;
-        }
-        let request = RedriveRequest { to: self.to.clone() };
-        let queue = &self.queue;
+        let Holder { client, name: queue, .. } = holder;
+        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         if let Some(file) = &self.ids {
             // The broker's redrive may still be bringing the messages that an undo is to take back.
-            if let (Some(to), Some(given_to)) = (&request.to, &given.to) {
+            if let (Some(to), Some(given_to)) = (&self.to, &given.to) {
                 let inbound: Task = client.get(&Path::new(["queues", to, "redrive"])).await?;
                 ensure!(
                     inbound.state != RedriveState::Running || inbound.to.as_ref() != Some(queue),
@@ -116,87 +155,124 @@ impl Redrive {
                     target.command_line(client, &["redrive", given_to, "--stop"])
                 );
             }
-            return show_listed(
-                &Ids::read(file)?.redrive(client, queue, &request, self.rate).await?,
-                terminal,
-            );
+            return self.redrive_ids(holder, Ids::read(file)?, terminal).await;
         }
         let live = if self.stop {
             None
         } else {
-            LiveRedrive::detect(client, target, given, queue, request.to.as_deref()).await?
+            LiveRedrive::detect(client, target, given, queue, self.to.as_deref()).await?
         };
-        if let Some(id) = self.selection.only_id() {
+        if let Some([id]) = self.selection.only_ids() {
             if let Some(live) = &live {
                 live.prepare_one(terminal, id).await?;
             }
             let done =
-                redrive_one(client, queue, &find_reference(client, queue, id).await?, &request).await?;
-            terminal.show(&done, [format!("Moved message {id} out of {}.", self.queue)])?;
+                MessageDone { reference: find_reference(client, queue, id).await?, done: "redriven".into() };
+            let tally = self.move_from(client, queue, selection).await?;
+            ensure!(
+                tally.done > 0,
+                "message {id} stays. {}",
+                tally.obstacle.as_deref().unwrap_or("It is not ready.")
+            );
+            terminal.show(&done, [format!("Moved message {id} out of {queue}.")])?;
             return Ok(Outcome::Success);
         }
         if let Some(live) = &live
-            && let Some(ids) = live.prepare_many(terminal, &self.selection).await?
+            && let Some(ids) = live.prepare_many(terminal, &selection, self.selection.extent()).await?
         {
-            return show_listed(&ids.redrive(client, queue, &request, self.rate).await?, terminal);
+            return self.redrive_ids(holder, ids, terminal).await;
         }
-        if self.selection.is_all() {
-            self.redrive_all(client, &request, terminal).await
+        // The broker's own redrive takes FIFO messages only to their source.
+        let leaves_fifo = details.kind == QueueKind::Fifo
+            && self.to.as_ref().is_some_and(|to| details.dead_letter_sources != [to.as_str()]);
+        if self.selection.is_all() && !leaves_fifo {
+            return self.redrive_all(holder, terminal).await;
+        }
+        self.show_selected(holder, &self.move_from(client, queue, selection).await?, terminal)
+    }
+
+    async fn redrive_ids(&self, holder: &Holder, Ids(ids): Ids, terminal: &Terminal) -> Result<Outcome> {
+        let total = ids.len() as u64;
+        let selection = api::Selection { ids: ids.into_iter().collect(), ..api::Selection::default() };
+        // A selection without ids would be all messages.
+        let tally = if total == 0 {
+            Tally::default()
         } else {
-            self.redrive_selection(client, terminal).await
-        }
-    }
-
-    async fn redrive_selection(&self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
-        let path = Path::new(["queues", &self.queue, "dead-letters", "redrive"]);
-        let Tally { done: moved, kept } =
-            self.in_steps(client, path.with_optional("to", self.to.as_ref())).await?;
-        let (queue, to) = (self.queue.clone(), self.to.clone());
-        let task = Task {
-            queue,
-            to,
-            state: RedriveState::Done,
-            total: moved + kept,
-            moved,
-            kept,
-            rate: None,
-            stop_reason: None,
+            self.move_from(&holder.client, &holder.name, selection).await?
         };
-        if task.total == 0 {
-            note("No ready message matches; `cmq dead-letters` lists the sources and causes.");
-        }
-        let outcome = show_listed(&task, terminal)?;
-        Ok(if moved > 0 { outcome } else { Outcome::Negative })
+        self.show(holder, &tally, total, terminal)?;
+        Ok(Outcome::success_if(tally.done == total))
     }
 
-    async fn in_steps(&self, client: &Client, path: Path) -> Result<Tally> {
-        self.selection.apply(client, path.with_optional("rate", self.rate), None).await
-    }
-
-    async fn redrive_all(
-        &self,
-        client: &Client,
-        request: &RedriveRequest,
-        terminal: &Terminal,
-    ) -> Result<Outcome> {
-        let path = Path::new(["queues", &self.queue, "redrive"]);
+    async fn redrive_all(&self, holder: &Holder, terminal: &Terminal) -> Result<Outcome> {
+        let Holder { client, name: queue, .. } = holder;
+        let (path, began_ms) = (Path::new(["queues", queue, "redrive"]), client.broker().await?.now_ms);
         let mut task: Task = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
-            start_and_wait(client, &path, request, self.rate).await?
+            start_and_wait(client, &path, &RedriveRequest { to: self.to.clone() }, self.rate).await?
         };
         if self.stop && task.state != RedriveState::Stopped {
-            terminal.show(&task, [format!("No redrive of {} is running.", self.queue)])?;
+            terminal.show(&task, [format!("No redrive of {queue} is running.")])?;
             return Ok(Outcome::Success);
         }
-        // The broker's own redrive keeps the dead letters of subscriptions.
-        if task.state == RedriveState::Done && task.kept > 0 && request.to.is_none() {
-            let path = Path::new(["queues", &self.queue, "copies", "redrive"]);
-            let moved = self.in_steps(client, path).await?.done;
+        // The broker's own redrive keeps the dead letters of subscriptions. What has failed again since has a later send time.
+        if task.state == RedriveState::Done && task.kept > 0 && self.to.is_none() {
+            let earlier = api::Selection { sent_before_ms: Some(began_ms + 1), ..api::Selection::default() };
+            let moved = match self.move_from(client, queue, earlier).await {
+                // The redrive itself is done, so its result must be shown.
+                Err(error) if error.is::<UnknownCall>() => {
+                    note("To move the dead letters of subscriptions, use the cmq of the broker's release.");
+                    0
+                }
+                tally => tally?.done,
+            };
             (task.moved, task.kept) = (task.moved + moved, task.kept.saturating_sub(moved));
         }
         terminal.show(&task, summary(&task).into_iter().chain(task.stop_reason.clone()))?;
         Ok(Outcome::success_if(self.stop || (task.state == RedriveState::Done && task.kept == 0)))
+    }
+
+    async fn move_from(&self, client: &Client, queue: &str, selection: api::Selection) -> Result<Tally> {
+        let mut listed = places::list(client, Some(queue)).await?;
+        listed.places.retain(|place| place.kind == PlaceKind::Queue);
+        self.job(client, listed, selection).run(Action::Move).await
+    }
+
+    fn job<'a>(&self, client: &'a Client, listed: Places, selection: api::Selection) -> Job<'a> {
+        Job::new(client, listed, selection).oldest_first().moving(self.to.clone(), self.rate.map(u32::from))
+    }
+
+    fn show_selected(&self, holder: &Holder, tally: &Tally, terminal: &Terminal) -> Result<Outcome> {
+        let is_empty = tally.found == 0 && self.selection.is_all();
+        if tally.found == 0 && !is_empty {
+            note("No message matches; `cmq dead-letters` lists the sources and causes.");
+        }
+        self.show(holder, tally, tally.done + tally.kept, terminal)?;
+        Ok(Outcome::success_if(tally.is_complete() || is_empty))
+    }
+
+    /// Shows a redrive in steps as the broker shows its own. `total` counts the messages that were to move.
+    fn show(&self, holder: &Holder, tally: &Tally, total: u64, terminal: &Terminal) -> Result<()> {
+        let mut lines = vec![format!("Moved {} out of {}.", count(tally.done, "message"), holder.name)];
+        lines.extend(tally.kept_line());
+        if let missing @ 1.. = total.saturating_sub(tally.done + tally.kept) {
+            lines.push(format!(
+                "Did not find {}: consumed, expired or in another queue.",
+                count(missing, "message")
+            ));
+        }
+        let task = Task {
+            queue: holder.name.clone(),
+            to: self.to.clone(),
+            state: RedriveState::Done,
+            total,
+            moved: tally.done,
+            kept: tally.kept,
+            rate: None,
+            stop_reason: None,
+        };
+        terminal.show(&task, lines)
     }
 }
 
@@ -219,25 +295,6 @@ async fn start_and_wait(
         task = client.get(path).await?;
     }
     Ok(task)
-}
-
-fn show_listed(task: &Task, terminal: &Terminal) -> Result<Outcome> {
-    let mut lines = vec![format!("Moved {} out of {}.", count(task.moved, "message"), task.queue)];
-    if task.kept > 0 {
-        let kept = count(task.kept, "message");
-        lines.push(format!(
-            "Kept {kept}: in flight, behind one in flight, delayed, or without a destination that has room."
-        ));
-    }
-    let missing = task.total - task.moved - task.kept;
-    if missing > 0 {
-        lines.push(format!(
-            "Did not find {}: consumed, expired or in another queue.",
-            count(missing, "message")
-        ));
-    }
-    terminal.show(task, lines)?;
-    Ok(Outcome::success_if(task.moved == task.total))
 }
 
 fn summary(task: &Task) -> Vec<String> {

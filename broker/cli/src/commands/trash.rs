@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use cmq_admin::trash::TrashEntry;
 use serde_json::json;
 
 use super::Outcome;
@@ -10,7 +9,7 @@ use crate::client::Client;
 use crate::target::Target;
 use crate::terminal::format::{cell, count, time, word};
 use crate::terminal::{Terminal, note, table};
-use crate::trash;
+use crate::trash::{self, Content, Item};
 
 #[derive(Args)]
 pub(crate) struct Trash {
@@ -43,48 +42,55 @@ async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {
         let messages = count(trash.evicted_messages, "message");
         note(format!("{messages} left the trash early to make room, the latest at {}.", time(evicted_ms)));
     }
-    if trash.entries.is_empty() {
+    let items = trash::items(client).await?;
+    if items.is_empty() {
         note(match trash.undo_seconds {
             0 => "This broker keeps no trash: its --undo-seconds is 0.",
             _ => "The trash is empty.",
         });
         return Ok(Outcome::Success);
     }
-    let row = |entry: &TrashEntry| {
-        [
-            entry.shown_name().into(),
-            word(&entry.kind),
-            entry.messages.to_string(),
-            time(entry.removed_ms),
-            if entry.returning { "returning".into() } else { time(entry.until_ms) },
-            cell(entry.namespace.as_ref()),
-            entry.id.to_string(),
-        ]
+    let row = |item: &Item| {
+        let (what, removed, until, id) = match &item.content {
+            Content::Entry(entry) => {
+                let until = if entry.returning { "returning".into() } else { time(entry.until_ms) };
+                (word(&entry.kind), Some(time(entry.removed_ms)), Some(until), Some(entry.id))
+            }
+            Content::Place(place) => (word(&place.kind), None, None, None),
+        };
+        let (name, namespace) = (item.shown_name.clone(), cell(item.namespace.as_ref()));
+        [name, what, item.messages.to_string(), cell(removed), cell(until), namespace, cell(id)]
     };
+    let values = items.iter().map(|item| match &item.content {
+        Content::Entry(entry) => json!(entry),
+        Content::Place(place) => {
+            json!({"kind": place.kind, "name": place.name, "namespace": place.namespace, "messages": place.messages})
+        }
+    });
     let header = ["NAME", "WHAT", "MESSAGES", "REMOVED", "UNTIL", "NAMESPACE", "ID"];
-    terminal.show_all(&trash.entries, table(header, trash.entries.iter().map(row)))?;
+    terminal.show_all(&Vec::from_iter(values), table(header, items.iter().map(row)))?;
     Ok(Outcome::Success)
 }
 
 async fn empty(client: &Client, name: Option<&str>, terminal: &Terminal) -> Result<Outcome> {
-    let mut all = trash::read(client).await?.entries;
-    all.retain(|entry| !entry.returning);
-    let mut entries = name.map_or_else(|| Ok(all.iter().collect()), |name| trash::named(&all, name))?;
-    let mut shown = name.and(entries.first()).map(|entry| entry.shown_name());
-    if let Some(name) = name.filter(|_| entries.is_empty()) {
-        entries = trash::of_topic(&all, name)?;
-        shown = entries.first().and_then(|entry| trash::topic_of(entry));
+    let mut all = trash::items(client).await?;
+    all.retain(|item| item.entry().is_none_or(|entry| !entry.returning));
+    let mut items = name.map_or_else(|| Ok(all.iter().collect()), |name| trash::named(&all, name))?;
+    let mut shown = name.and(items.first()).map(|item| item.shown_name.as_str());
+    if let Some(name) = name.filter(|_| items.is_empty()) {
+        items = trash::of_topic(&all, name)?;
+        shown = items.first().and_then(|item| item.topic());
     }
-    if !entries.is_empty() {
-        let messages = count(entries.iter().map(|entry| entry.messages).sum(), "message");
+    if !items.is_empty() {
+        let messages = count(items.iter().map(|item| item.messages).sum(), "message");
         let of = shown.map(|name| format!(" of {name}")).unwrap_or_default();
         let broker = client.broker().await?.name;
         terminal.confirm(format!(
             "This erases {messages}{of} from the trash of {broker}. It cannot be undone."
         ))?;
     }
-    // The answer does not cover what came into the trash while the question was open.
-    let messages = trash::erase(client, &entries).await?;
+    // The answer does not cover purges and deletions that came while the question was open.
+    let messages = trash::erase(client, &items).await?;
     terminal.show(&json!({"messages": messages}), [format!("Erased {}.", count(messages, "message"))])?;
-    Ok(Outcome::success_if(name.is_none() || !entries.is_empty()))
+    Ok(Outcome::success_if(name.is_none() || !items.is_empty()))
 }

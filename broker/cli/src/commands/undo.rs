@@ -1,173 +1,105 @@
 //! `cmq undo`.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+mod entries;
+
+use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
-use cmq_admin::trash::{TrashEntry, TrashKind, UndoRequest, Undone};
+use cmq_admin::places::PlaceKind;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 
 use super::Outcome;
-use crate::client::{Client, Path};
+use crate::job::{Action, Job};
+use crate::places::{Holder, IN_TRASH, Within};
+use crate::selection::Selection;
 use crate::target::Target;
-use crate::terminal::format::{count, place_in, time};
-use crate::terminal::{Terminal, note, progress};
-use crate::trash;
+use crate::terminal::format::count;
+use crate::terminal::{Terminal, note};
+use crate::trash::{self, Item};
+use entries::Entries;
 
-const POLL_PAUSE: Duration = Duration::from_millis(200);
-/// For so long the command waits without progress. A full backlog can hold up the copies of a subscription.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Other entries of the same name that the question describes.
-const OTHERS_NAMED_MAX: usize = 5;
+const ID_HELP: &str = "Undo the entries with these ids of `cmq trash`, oldest first, instead of the latest; with --in or another \
+    option that selects, the CMQ or SQS ids of messages";
 
 #[derive(Args)]
+#[command(mut_arg("id", |id| id.help(ID_HELP)))]
 pub(crate) struct Undo {
     /// Name of the queue, or TOPIC/SUBSCRIPTION
     name: String,
-    /// Undo the entries with these ids of `cmq trash`, oldest first, instead of the latest
-    #[arg(long, value_delimiter = ',')]
-    id: Vec<u64>,
     /// Restore a deleted queue under this name
     #[arg(long, value_name = "QUEUE")]
     new_name: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    within: Within,
 }
 
 impl Undo {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect().await?;
-        let all = trash::read(&client).await?.entries;
-        let entries = self.choose(&all)?;
-        let (first, messages) = (entries[0], entries.iter().map(|entry| entry.messages).sum());
-        let is_other = |it: &&TrashEntry| {
-            (&it.name, &it.namespace) == (&first.name, &first.namespace)
-                && !it.returning
-                && !entries.contains(it)
+        let Some(ids) = self.selection.only_ids().filter(|_| !self.within.is_given()) else {
+            return self.undo_selection(target, terminal).await;
         };
-        let others = Vec::from_iter(all.iter().rev().filter(is_other));
-        let mut removals = Vec::from_iter(entries.iter().map(|entry| format!("its {}", removal(entry))));
-        removals.dedup();
-        terminal.confirm(format!(
-            "This brings back {} that {} on {} lost by {}.{}",
-            count(messages, "message"),
-            first.shown_name(),
-            place_in(&client.broker().await?.name, first.namespace.as_deref()),
-            removals.join(" and "),
-            offer(&entries, &others),
-        ))?;
-        let (mut request, mut undone) = (UndoRequest::default(), Undone::default());
-        request.new_name = self.new_name;
-        let mut restored = false;
-        for entry in &entries {
-            undone = client.post(&Path::new(["trash", &entry.id.to_string(), "undo"]), &request).await?;
-            restored |= undone.restored;
-        }
-        let name = undone.name;
-        let (left, is_returning) = wait(&client, &entries).await?;
-        let returned = messages.saturating_sub(left);
-        let line = match restored {
-            true => format!("Restored {name} with {}.", count(returned, "message")),
-            false => format!("Returned {} to {name}.", count(returned, "message")),
-        };
-        terminal
-            .show(&json!({"name": name, "restored": restored, "returned": returned, "left": left}), [line])?;
-        if restored && first.namespace.is_some() {
-            note(
-                "Nothing declares the queue now. Declare it again to give it back its grants and schedules.",
+        let (name, client) = (&self.name, target.connect().await?);
+        let all = trash::items(&client).await?;
+        let items = trash::named(&all, name)?;
+        if items.is_empty()
+            && let Some(item) = trash::of_topic(&all, name)?.first()
+        {
+            bail!(
+                "the trash has the topic {name} by its subscriptions; name one, such as {}",
+                item.shown_name
             );
-        } else if is_returning {
-            let left = count(left, "message");
-            note(format!("The trash still has {left}, which are held up. They follow by themselves."));
-        } else if left > 0 {
-            note(format!(
-                "{name} was purged or removed meanwhile, so the trash still has {}.",
-                count(left, "message")
-            ));
         }
-        for other in others {
-            let (messages, id) = (count(other.messages, "message"), other.id);
-            // The entries of a restored queue have its new name.
-            let name = if restored && other.queue_id == first.queue_id { &name } else { other.shown_name() };
-            note(format!(
-                "The trash also has {messages} from {}: run `cmq undo {name} --id {id}`.",
-                time(other.removed_ms)
-            ));
+        let entries = Vec::from_iter(items.iter().filter_map(|item| item.entry()));
+        let offers = offers(self.new_name.as_ref().unwrap_or(name), &items);
+        if entries.is_empty() && ids.is_empty() && self.new_name.is_none() && !offers.is_empty() {
+            ensure!(offers.len() == 1, "say which messages to bring back\n{}", offers.join("\n"));
+            return bring_back(&trash::job(&client, &items), &items[0].shown_name, terminal).await;
         }
-        Ok(Outcome::success_if(left == 0))
+        let outcome =
+            Entries { name, ids, new_name: self.new_name.clone() }.undo(&client, &entries, terminal).await?;
+        offers.into_iter().for_each(note);
+        Ok(outcome)
     }
 
-    /// The entries with the ids, or else those of the latest purge or deletion; oldest first. A subscription has one for its backlog, and
-    /// one for its parked copies.
-    fn choose<'a>(&self, all: &'a [TrashEntry]) -> Result<Vec<&'a TrashEntry>> {
-        let (name, mut entries) = (&self.name, trash::named(all, &self.name)?);
-        let Some(latest) = entries.first().copied() else {
-            if let Some(entry) = trash::of_topic(all, name)?.first() {
-                bail!(
-                    "the trash has the topic {name} by its subscriptions; name one, such as {}",
-                    entry.shown_name()
-                );
-            }
-            bail!("the trash has no messages of {name}; `cmq trash` lists what it has");
-        };
-        if let Some(id) = self.id.iter().find(|id| entries.iter().all(|entry| entry.id != **id)) {
-            bail!("the trash has no messages of {name} with the id {id}; `cmq trash` lists what it has");
-        }
+    async fn undo_selection(&self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         ensure!(
-            self.id.len() < 2 || self.new_name.is_none(),
-            "--new-name restores one deleted queue; give one id"
+            self.new_name.is_none(),
+            "--new-name restores a whole queue; leave out --in and the selection"
         );
-        let is_of_subscription = matches!(latest.kind, TrashKind::Backlog | TrashKind::Parked);
-        entries.retain(|entry| match self.id.is_empty() {
-            true => entry.id == latest.id || is_of_subscription && entry.removed_ms == latest.removed_ms,
-            false => self.id.contains(&entry.id),
-        });
-        // Parked copies left the backlog of their subscription before those that are still in it.
-        entries.sort_by_key(|entry| (entry.removed_ms, entry.kind != TrashKind::Parked, entry.id));
-        Ok(entries)
+        let holder = Holder::connect(target, &self.name, true).await?;
+        let kinds = self.within.kinds(IN_TRASH, IN_TRASH)?;
+        let selection = self.selection.resolve(&holder.client).await?;
+        let job = Job::new(&holder.client, holder.places(&kinds).await?, selection).oldest_first();
+        bring_back(&job, &self.name, terminal).await
     }
 }
 
-fn removal(entry: &TrashEntry) -> String {
-    let cause = if entry.kind == TrashKind::PurgedQueue { "purge" } else { "deletion" };
-    format!("{cause} at {}", time(entry.removed_ms))
-}
-
-/// The end of the question. It names the entries that would stay, and offers their order while it can still be kept.
-fn offer(chosen: &[&TrashEntry], others: &[&TrashEntry]) -> String {
-    let describe = |it: &&TrashEntry| {
-        format!(" The trash also has {} of its {}.", count(it.messages, "message"), removal(it))
+/// The commands that bring back the expired and the discarded messages among `items`.
+fn offers(name: &str, items: &[&Item]) -> Vec<String> {
+    let mut by_kind = BTreeMap::<PlaceKind, u64>::new();
+    for place in items.iter().filter_map(|item| item.place()) {
+        *by_kind.entry(place.kind).or_default() += place.messages;
+    }
+    let offer = |(kind, messages): (PlaceKind, u64)| {
+        let kind = kind.as_str();
+        format!(
+            "The trash has {}: run `cmq undo {name} --in {kind}`.",
+            count(messages, &format!("{kind} message"))
+        )
     };
-    let mut text = String::from_iter(others.iter().take(OTHERS_NAMED_MAX).map(describe));
-    if let unnamed @ 1.. = others.len().saturating_sub(OTHERS_NAMED_MAX) {
-        text += &format!(" `cmq trash` lists {unnamed} more.");
-    }
-    if others.iter().any(|other| chosen.iter().any(|entry| other.id < entry.id)) {
-        let ids = BTreeSet::from_iter(chosen.iter().chain(others).map(|entry| entry.id));
-        let ids = Vec::from_iter(ids.iter().map(u64::to_string)).join(",");
-        let is_deleted = chosen.iter().chain(others).any(|entry| entry.kind == TrashKind::DeletedQueue);
-        let first = if is_deleted { "create the queue again if it is missing, and " } else { "" };
-        text +=
-            &format!(" To keep the order of each message group, {first}undo them together with --id {ids}.");
-    }
-    text
+    by_kind.into_iter().map(offer).collect()
 }
 
-/// Waits while messages return. Returns how many are left, and whether they are still on their way.
-async fn wait(client: &Client, entries: &[&TrashEntry]) -> Result<(u64, bool)> {
-    let (bar, mut fewest, mut until) = (progress("{human_pos} messages left"), u64::MAX, Instant::now());
-    loop {
-        let mut now = trash::read(client).await?.entries;
-        now.retain(|entry| entries.iter().any(|own| own.id == entry.id));
-        let (left, is_returning) =
-            (now.iter().map(|it| it.messages).sum(), now.iter().any(|it| it.returning));
-        if left < fewest {
-            (fewest, until) = (left, Instant::now() + PATIENCE);
-        }
-        if !is_returning || Instant::now() > until {
-            return Ok((left, is_returning));
-        }
-        bar.set_position(left);
-        sleep(POLL_PAUSE).await;
-    }
+async fn bring_back(job: &Job<'_>, name: &str, terminal: &Terminal) -> Result<Outcome> {
+    let question = |messages| format!("This brings back {messages}, with a new retention.");
+    let tally = job.ask_and_run(Action::Move, terminal, question).await?;
+    let line = format!("Returned {} to {name}.", count(tally.done, "message"));
+    terminal.show(
+        &json!({"name": name, "restored": false, "returned": tally.done, "left": tally.kept}),
+        [line].into_iter().chain(tally.kept_line()),
+    )?;
+    Ok(Outcome::success_if(tally.is_complete()))
 }

@@ -12,6 +12,7 @@ pub(crate) fn stored(listed: &ListedMessage, preview_bytes: Option<usize>) -> Ve
     let history = history(message.sent_ms, message.receive_count);
     let mut lines = heading(&message.id, &message.sqs_id, &format!("{}, {history}", word(&message.state)));
     lines.extend(field("ready at", message.visible_again_ms.or(message.due_ms).map(time).as_deref()));
+    lines.extend(field("removed at", message.removed_ms.map(time).as_deref()));
     if let Some(origin) = &message.given_up {
         let source = origin.by.as_deref().unwrap_or("a deleted queue");
         lines.push(format!(

@@ -6,7 +6,8 @@ use crate::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind,
 use crate::catalogue::{Change, Redrive, Rewind};
 use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::disposition::{Disposition, Fate};
-use crate::message::{DeliveryId, LaneId, QueueEpoch};
+use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
+use crate::take::{self, Chosen};
 
 const HASH: u128 = 0x1011_1213_1415_1617_1819_1a1b_1c1d_1e1f;
 
@@ -69,7 +70,35 @@ fn commands() -> Cases<Command> {
         "redrive.target": C::Redrive { .. } => C::Redrive { message: DELIVERY, target: Some(queue) },
         "return": C::Return { .. } => C::Return { message: DELIVERY },
         "raise": C::Raise(_) => C::Raise(version()),
+        "take": C::Take { .. } => take_chosen(take::Fate::Discard, Vec::new()),
+        "keep-trash": C::KeepTrash { .. } => C::KeepTrash { seconds: 86_610 },
     }
+}
+
+fn take_chosen(fate: take::Fate, messages: Vec<Chosen>) -> Command {
+    Command::Take { queue: DELIVERY.queue, fate, messages }
+}
+
+/// The second message is before the first in each field, so that the differences have both signs.
+fn takes() -> Cases<Command> {
+    use take::Fate as F;
+    let chosen = |base: u16, group: Option<&str>| Chosen {
+        lane: LaneId(u64::from(base) + 1),
+        sequence: 5_000_000_002 + u64::from(base),
+        generation: u32::from(base) + 3,
+        body: BodyRef { index: 6_000_000_004 + u64::from(base), position: base + 5 },
+        group: group.map(Into::into),
+    };
+    let fates = cases! {
+        "take.discard": F::Discard => F::Discard,
+        "take.erase": F::Erase => F::Erase,
+        "take.move": F::Move(None) => F::Move(None),
+        "take.move.target": F::Move(Some(_)) => F::Move(Some(QueueId(811))),
+        "take.finish": F::Finish => F::Finish,
+        "take.finish-if-ready": F::FinishIfReady => F::FinishIfReady,
+        "take.make-ready": F::MakeReady => F::MakeReady,
+    };
+    within(fates, |fate| take_chosen(fate, vec![chosen(830, Some("group")), chosen(820, None)]))
 }
 
 /// Each optional field alone, so that its flag shows.
@@ -159,6 +188,7 @@ fn settings() -> Cases<QueueAttributes> {
 fn commands_keep_their_bytes() {
     let all = [
         commands(),
+        takes(),
         within(messages(), send),
         within(changes(), |change| update(vec![change])),
         within(kinds(), |kind| update(vec![put(QueueAttributes { kind, ..attributes() })])),

@@ -84,7 +84,8 @@ fn actions() -> Cases<Command> {
     cases! {
         by action,
         besides A::Raise(_) | A::Send { .. } | A::Receive { .. } | A::Delete { .. } | A::Expire | A::Remove(_)
-            | A::CompleteAndSend { .. } | A::ChangeVisibility { .. } | A::Redrive { .. } | A::Return(_),
+            | A::CompleteAndSend { .. } | A::ChangeVisibility { .. } | A::Redrive { .. } | A::Return(_)
+            | A::Take { .. } | A::KeepTrash(_),
         "tick": A::Tick { .. } => send(from(Origin::Tick(tick()))),
         "finish-move": A::FinishMove(_) => finish,
         "remove-if-ready": A::RemoveIfReady(_) => Command::Remove { message: DELIVERY.if_ready() },

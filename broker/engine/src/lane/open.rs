@@ -1,7 +1,7 @@
 //! The open chunk of a lane: slots in memory, in the bytes in which they go to disk. A slot takes about 6 bytes in place of 56.
 
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::message::Slot;
+use crate::message::{BodyRef, Slot};
 
 /// A queue of slots.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +35,10 @@ impl OpenChunk {
         let mut slots = Vec::from_iter(self.slots());
         slots.sort_unstable_by_key(|slot| (slot.sent_ms, slot.body));
         *self = Self::of(&slots);
+    }
+
+    pub(super) fn remove(&mut self, body: BodyRef) {
+        *self = Self::of(&Vec::from_iter(self.slots().filter(|slot| slot.body != body)));
     }
 
     pub(super) fn push(&mut self, slot: Slot) {

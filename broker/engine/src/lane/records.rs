@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::delays::{Delay, Delays, Due};
+use super::holes::{Bitmap, Holes};
 use super::runs::Runs;
 use super::small_map::SmallMap;
 use super::{Record, State, Turn};
@@ -24,8 +25,9 @@ struct Tables {
     leased: u32,
     /// Messages that wait for their retry.
     waiting: u32,
-    /// They are here because few lanes have any, and a field of its own would enlarge every lane.
+    /// Runs and holes are here because few lanes have any, and fields of their own would enlarge every lane.
     runs: Option<Box<Runs>>,
+    holes: Option<Box<Holes>>,
 }
 
 static EMPTY: Tables = Tables::new(None);
@@ -171,8 +173,52 @@ impl Records {
         }
     }
 
+    /// How many holes are bits.
+    pub(crate) fn holes(&self) -> u64 {
+        self.bits().map_or(0, Holes::len)
+    }
+
+    pub(super) fn has_hole(&self, sequence: u64) -> bool {
+        self.bits().is_some_and(|holes| holes.contains(sequence))
+    }
+
+    /// Makes a hole of a message above `fresh` that has no record.
+    pub(crate) fn punch(&mut self, sequence: u64) {
+        self.tables_mut().holes.get_or_insert_default().insert(sequence);
+    }
+
+    /// The first sequence from this one on that has no bit.
+    pub(super) fn skip_holes(&self, sequence: u64) -> u64 {
+        self.bits().map_or(sequence, |holes| holes.skip(sequence))
+    }
+
+    pub(super) fn forget_holes_before(&mut self, sequence: u64) {
+        let Some(tables) = &mut self.0 else { return };
+        let Some(holes) = &mut tables.holes else { return };
+        holes.forget_before(sequence);
+        if holes.len() == 0 {
+            tables.holes = None;
+            self.free_if_unused();
+        }
+    }
+
+    pub(super) fn bitmap(&self, number: u64) -> Option<&Bitmap> {
+        self.bits()?.bitmap(number)
+    }
+
+    /// The number of the first chunk from `number` on that has a row.
+    pub(crate) fn next_row(&self, number: u64) -> Option<u64> {
+        let record = self.range(number.checked_mul(CHUNK_MESSAGES)?..u64::MAX).next();
+        let with_holes = self.bits().and_then(|holes| holes.next_chunk(number));
+        record.map(|(sequence, _)| sequence / CHUNK_MESSAGES).into_iter().chain(with_holes).min()
+    }
+
+    fn bits(&self) -> Option<&Holes> {
+        self.0.as_ref()?.holes.as_deref()
+    }
+
     fn free_if_unused(&mut self) {
-        if self.is_empty() && self.runs().is_none() {
+        if self.is_empty() && self.runs().is_none() && self.bits().is_none() {
             self.0 = None;
         }
     }
@@ -232,6 +278,7 @@ impl Tables {
             leased: 0,
             waiting: 0,
             runs: None,
+            holes: None,
         }
     }
 

@@ -1,8 +1,9 @@
 //! The rows of a lane: one for the lane itself with its open chunk, and one for the records of each chunk's messages.
 
+use super::holes::{self, Bitmap};
 use super::open::OpenChunk;
 use super::runs::Runs;
-use super::{Lane, LaneKind, Record, Records, State};
+use super::{Lane, LaneKind, Record, Records, State, Trashed};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
 use crate::limits::{CHUNK_MESSAGES, SEQUENCE_MAX};
@@ -12,6 +13,8 @@ const LANE_FORMAT: u8 = 1;
 /// Has the runs after the open chunk. Only engine version 6 has any.
 const RUNS_FORMAT: u8 = 2;
 const RECORDS_FORMAT: u8 = 1;
+/// Has a bitmap of holes before the records. Only engine version 6 has any.
+const HOLES_FORMAT: u8 = 2;
 /// The tag that precedes the state of an unconfirmed record, from engine version 4 on.
 const UNCONFIRMED: u8 = 6;
 
@@ -24,6 +27,8 @@ impl LaneKind {
             }
             Self::Dropped => out.u8(2),
             Self::Rewound { from_ms, at_ms } => out.u8(3).int(from_ms).int(at_ms),
+            Self::Trash(trashed) => trashed.encode(out.u8(4)),
+            Self::DroppedTrash => out.u8(5),
         };
     }
 
@@ -36,6 +41,8 @@ impl LaneKind {
             }
             2 => Self::Dropped,
             3 => Self::Rewound { from_ms: from.int()?, at_ms: from.int()? },
+            4 => Self::Trash(Trashed::decode(from)?),
+            5 => Self::DroppedTrash,
             _ => return Err(from.error()),
         })
     }
@@ -97,17 +104,13 @@ impl Lane {
         Ok(lane)
     }
 
-    /// The number of the first chunk from `number` on that has records.
-    pub(crate) fn next_records_row(&self, number: u64) -> Option<u64> {
-        let (sequence, _) = self.records.range(number.checked_mul(CHUNK_MESSAGES)?..u64::MAX).next()?;
-        Some(sequence / CHUNK_MESSAGES)
-    }
-
-    /// The row of the records of one chunk; None when there are none.
+    /// The row of the holes and records of one chunk; None when there are none.
     pub(crate) fn encode_records(&self, number: u64) -> Option<Vec<u8>> {
         let mut records = self.records.row(number).peekable();
-        records.peek()?;
-        let mut out = Writer::with_format(RECORDS_FORMAT);
+        let mut out = match self.records.bitmap(number) {
+            Some(bitmap) => Writer { bytes: [&[HOLES_FORMAT][..], bitmap].concat() },
+            None => records.peek().map(|_| Writer::with_format(RECORDS_FORMAT))?,
+        };
         let mut base = Slot::ZERO;
         for (sequence, record) in records {
             out.int(sequence);
@@ -136,11 +139,30 @@ impl Lane {
         let mut records = Vec::new();
         // A repair keeps the records before the corruption.
         let decoded = self.decode_records(number, row, &mut records);
-        if self.records.restore(number, records.into_iter()) {
+        let is_whole = self.records.restore(number, records.into_iter());
+        let bitmap = split_holes(row)?.0.filter(|_| !faults::is_active(Fault::HolesForgotten));
+        if bitmap.is_none_or(|bitmap| self.restore_holes(number, &bitmap)) && is_whole {
             decoded
         } else {
             Err(DecodeError { what: "a records row" })
         }
+    }
+
+    /// Takes the holes that fit this lane, and says whether all did. A repair may put one at `fresh`, and mends that afterwards.
+    fn restore_holes(&mut self, number: u64, bitmap: &Bitmap) -> bool {
+        let first = number.saturating_mul(CHUNK_MESSAGES);
+        let mut are_all = true;
+        for sequence in (first..first.saturating_add(CHUNK_MESSAGES)).filter(|it| holes::is_set(bitmap, *it))
+        {
+            let is_untouched =
+                (self.fresh..self.tail).contains(&sequence) && !self.records.contains(sequence);
+            if is_untouched && !self.is_unplaced(sequence) {
+                self.records.punch(sequence);
+            } else {
+                are_all = false;
+            }
+        }
+        are_all
     }
 
     /// Appends the records of a row to `records`, up to the first that is corrupt or does not fit this lane.
@@ -150,7 +172,7 @@ impl Lane {
         row: &[u8],
         records: &mut Vec<(u64, Record)>,
     ) -> Result<(), DecodeError> {
-        let mut from = Reader::with_format(row, RECORDS_FORMAT, "a records row")?;
+        let (_, mut from) = split_holes(row)?;
         let mut base = Slot::ZERO;
         while !from.is_empty() {
             let sequence = from.int()?;
@@ -184,5 +206,15 @@ impl Lane {
             records.push((sequence, record));
         }
         Ok(())
+    }
+}
+
+/// The bitmap at the front of a records row, and a reader of the records.
+fn split_holes(row: &[u8]) -> Result<(Option<Bitmap>, Reader<'_>), DecodeError> {
+    let mut from = Reader::new(row, "a records row");
+    match from.u8()? {
+        RECORDS_FORMAT => Ok((None, from)),
+        HOLES_FORMAT => Ok((Some(from.array()?), from)),
+        _ => Err(from.error()),
     }
 }

@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use super::{Lane, LaneKind, Record, State};
+use super::{Lane, LaneKind};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::limits::RUNS_MAX;
 use crate::message::Slot;
@@ -33,8 +33,6 @@ pub(super) struct Runs {
     list: Vec<Run>,
     /// The tail after the latest old message arrived, and when that one was sent. Its chunk may be closed since.
     latest: (u64, u64),
-    /// No run gives up messages before this stamp.
-    paused_until_ms: u64,
 }
 
 impl Runs {
@@ -60,7 +58,7 @@ impl Runs {
 
     pub(super) fn encode(&self, out: &mut Writer) {
         out.list(&self.list, |run, out| _ = out.int(run.first).int(run.sorted_from).int(run.oldest_ms));
-        out.int(self.latest.0).int(self.latest.1).int(self.paused_until_ms);
+        out.int(self.latest.0).int(self.latest.1);
     }
 
     /// Reads the runs of a lane that ends at `tail`.
@@ -72,7 +70,7 @@ impl Runs {
         if !is_ordered || list.last().is_none_or(|last| last.first >= tail) {
             return Err(from.error());
         }
-        Ok(Self { list, latest: (from.int()?, from.int()?), paused_until_ms: from.int()? })
+        Ok(Self { list, latest: (from.int()?, from.int()?) })
     }
 }
 
@@ -101,8 +99,11 @@ impl Lane {
 
     /// When the last message was sent. None: it is finished, or only its chunk row knows.
     fn last_sent_ms(&self) -> Option<u64> {
+        if self.is_hole(self.tail - 1) {
+            return None;
+        }
         if let Some(record) = self.records.get(self.tail - 1) {
-            return (record.state != State::Finished).then_some(record.slot.sent_ms);
+            return Some(record.slot.sent_ms);
         }
         let latest = self.records.runs().map(|runs| runs.latest);
         let noted_ms = latest.filter(|(tail, _)| *tail == self.tail && self.has_fresh()).map(|(_, ms)| ms);
@@ -151,24 +152,10 @@ impl Lane {
     fn first_unfinished(&self, sequences: Range<u64>) -> Option<u64> {
         let passed = sequences.start..sequences.end.min(self.fresh);
         let with_record = if passed.is_empty() { None } else { self.records.range(passed).next() };
-        let mut untouched = sequences.start.max(self.fresh)..sequences.end;
+        let mut untouched = self.records.skip_holes(sequences.start.max(self.fresh))..sequences.end;
         with_record
             .map(|(sequence, _)| sequence)
             .or_else(|| untouched.find(|sequence| !self.is_hole(*sequence)))
-    }
-
-    /// Whether a message was finished before `fresh` passed it.
-    pub(crate) fn is_hole(&self, sequence: u64) -> bool {
-        self.records.get(sequence).is_some_and(|record| record.state == State::Finished)
-    }
-
-    /// Keeps a finished message of a run from counting as the oldest of the lane while its record stays.
-    pub(crate) fn forget_age(&mut self, sequence: u64, stamp_ms: u64) {
-        if self.records.runs().is_some()
-            && let Some(record) = self.records.get(sequence).filter(|it| it.state == State::Finished)
-        {
-            self.records.set(sequence, Record { slot: Slot { sent_ms: stamp_ms, ..record.slot }, ..record });
-        }
     }
 
     /// The sorted run behind the head that begins with the oldest untouched message. `due_ms` says when a message is too old, by its time.
@@ -179,13 +166,6 @@ impl Lane {
         let is_untouched = |run: &Run| run.first > self.fresh && !self.records.contains(run.first);
         let behind = runs.list.iter().zip(ends).filter(|(run, _)| run.is_sorted() && is_untouched(run));
         let (run, end) = behind.min_by_key(|(run, _)| run.oldest_ms)?;
-        Some((due_ms(run.oldest_ms).max(runs.paused_until_ms), run.first..end))
-    }
-
-    pub(crate) fn pause_runs(&mut self, until_ms: u64) {
-        if let Some(mut runs) = self.records.take_runs() {
-            runs.paused_until_ms = until_ms;
-            self.records.put_runs(runs);
-        }
+        Some((due_ms(run.oldest_ms), run.first..end))
     }
 }

@@ -8,7 +8,9 @@ impl Lane {
     pub(crate) fn give_up(&mut self, sequence: u64, is_fifo: bool) {
         if self.records.contains(sequence) {
             self.finish(sequence);
-        } else if (self.fresh..self.tail).contains(&sequence) {
+        } else if (self.fresh..self.tail).contains(&sequence) && self.trashed().is_some() {
+            self.records.punch(sequence);
+        } else if (self.fresh..self.tail).contains(&sequence) && !self.is_hole(sequence) {
             let body = BodyRef { index: 0, position: 0 };
             let slot = Slot::new(body, 0, self.fresh_sent_ms);
             self.records.set(sequence, Record::new(slot, State::Finished));
@@ -18,8 +20,10 @@ impl Lane {
 
     /// Moves `fresh` over messages that may not stand there.
     pub(crate) fn mend_head(&mut self, is_fifo: bool) {
+        self.skip_holes();
         while self.forget_finished_head() || !is_fifo && self.is_held_up() {
             self.step_fresh();
+            self.skip_holes();
         }
     }
 

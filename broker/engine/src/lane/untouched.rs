@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::{Lane, Record, State};
+use super::{Lane, LaneKind, Record, State};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::limits::CHUNK_MESSAGES;
-use crate::message::{LaneId, QueueEpoch, Slot};
+use crate::message::{BodyRef, LaneId, QueueEpoch, Slot};
 
 impl Lane {
     /// Number of the chunk row that holds the untouched message `sequence`; None when there is no such message, or it is in
@@ -27,6 +27,9 @@ impl Lane {
         sequence: u64,
         pages: &NamedPages<'_>,
     ) -> Option<Slot> {
+        if self.records.has_hole(sequence) {
+            return None;
+        }
         if let Some(number) = self.chunk_of(sequence) {
             return pages.get(&ChunkKey { queue, lane, number })?.slot(sequence).copied();
         }
@@ -49,7 +52,25 @@ impl Lane {
         sequences.map_while(|sequence| Some((sequence, *chunk?.slot(sequence)?))).collect()
     }
 
-    /// Finishes an untouched message above `fresh`, whose slot is `slot`: a record remembers it until `fresh` passes.
+    /// Whether a message was finished before `fresh` passed it.
+    pub(crate) fn is_hole(&self, sequence: u64) -> bool {
+        self.records.has_hole(sequence)
+            || self.records.get(sequence).is_some_and(|record| record.state == State::Finished)
+    }
+
+    /// Whether a sequence names no message, because it is in the open chunk of a segment of rewind history, which is sorted later.
+    pub(crate) fn is_unplaced(&self, sequence: u64) -> bool {
+        matches!(self.role, LaneKind::Kept { .. }) && sequence >= self.open_first()
+    }
+
+    /// Takes a message out of such a chunk, where it leaves no hole.
+    pub(crate) fn remove_unplaced(&mut self, body: BodyRef) {
+        let first = self.open_first();
+        self.open.remove(body);
+        self.tail = first + self.open.len() as u64;
+    }
+
+    /// Finishes an untouched message above `fresh` as engine versions before 6 do: a record remembers it until `fresh` passes.
     pub(crate) fn finish_untouched(&mut self, sequence: u64, slot: Slot) {
         self.records.set(sequence, Record::new(slot, State::Finished));
     }

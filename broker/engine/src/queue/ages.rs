@@ -124,7 +124,8 @@ impl Ages {
         match role {
             LaneKind::Live => self.is_too_old(slot, role, stamp_ms),
             LaneKind::Kept { .. } => !self.is_in_reach(slot, stamp_ms),
-            LaneKind::Dropped => true,
+            LaneKind::Trash(trashed) => trashed.until_ms(slot.sent_ms) <= stamp_ms,
+            LaneKind::Dropped | LaneKind::DroppedTrash => true,
             LaneKind::Rewound { .. } => role.puts_back(slot) || self.is_too_old(slot, role, stamp_ms),
         }
     }
@@ -137,7 +138,8 @@ impl Ages {
         let sent_ms = lane.fresh_sent_ms;
         Some(match lane.role {
             LaneKind::Kept { .. } => sent_ms.saturating_add(self.reach_ms),
-            LaneKind::Dropped => 0,
+            LaneKind::Trash(trashed) => trashed.until_ms(sent_ms),
+            LaneKind::Dropped | LaneKind::DroppedTrash => 0,
             LaneKind::Rewound { from_ms, .. } if sent_ms < from_ms => 0,
             LaneKind::Live | LaneKind::Rewound { .. } => self.due_ms(sent_ms, lane.role),
         })

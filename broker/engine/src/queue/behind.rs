@@ -12,8 +12,6 @@ use crate::message::{LaneId, Slot};
 
 /// The first engine version whose lanes have runs.
 const RUNS_SINCE: u32 = 6;
-/// How long a run waits if the shard has no room for its holes.
-const PAUSE_MS: u64 = 600_000;
 
 impl Queue {
     /// Must be called just before a message is appended to a lane, which has to be settled afterwards.
@@ -65,18 +63,14 @@ impl Queue {
         let Some(sequences) = self.overdue_run(id, context.stamp_ms) else { return };
         for (sequence, slot) in self.lanes[&id].slots_of(self.epoch, id, sequences, &context.pages) {
             let is_too_old = self.ages().is_too_old(&slot, LaneKind::Live, context.stamp_ms);
-            let Some(lane) = self.lanes.get_mut(&id) else { return };
+            let Some(lane) = self.lanes.get(&id) else { return };
             if lane.is_hole(sequence) {
                 continue;
             }
             if !is_too_old || lane.records.contains(sequence) || context.steps == 0 {
                 return;
             }
-            if context.holes_left == 0 {
-                return lane.pause_runs(context.stamp_ms.saturating_add(PAUSE_MS));
-            }
             context.steps -= 1;
-            context.holes_left -= 1;
             self.remove_untouched(id, sequence, &slot, context);
             self.age_out(id, slot, context);
         }

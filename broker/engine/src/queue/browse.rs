@@ -2,12 +2,14 @@
 //!
 //! A message keeps its place or moves to a later one, so a walk in small steps sees every message that stays.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use super::{AGAIN_LANE, Queue};
 use crate::browse::{Blockage, BrowseBounds, Browsed, LaneByAge, MessageState, MessageView, Place, Visited};
 use crate::chunk::{ChunkKey, Pages};
-use crate::lane::{Lane, LaneKind, Record, State};
+use crate::lane::{Lane, LaneKind, Record, State, Trashed};
+use crate::ledger::RemovalCause;
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, QueueEpoch, Slot};
 use crate::shared_lanes;
@@ -53,7 +55,14 @@ impl Queue {
         if lanes.is_empty() {
             return walk.out;
         }
-        for (id, lane) in self.lanes.range(lanes) {
+        // The segments are few, and there may be a million groups between them.
+        let segments = (!visited.has_stored()).then(|| {
+            let ids = self.segments.values().chain(&self.trash).filter(|id| lanes.contains(id));
+            BTreeSet::from_iter(ids).into_iter().map(|id| (id, &self.lanes[id]))
+        });
+        let all =
+            visited.has_stored().then(|| self.lanes.range(lanes.clone()).map(|(id, lane)| (id, &**lane)));
+        for (id, lane) in all.into_iter().flatten().chain(segments.into_iter().flatten()) {
             let first = if *id == from.lane { from.sequence } else { 0 };
             if walk.look(Place { lane: *id, sequence: first }).is_break() {
                 break;
@@ -80,8 +89,7 @@ impl Queue {
         // Records before `fresh` are in flight or returned. The others stand for messages that are delayed or removed.
         let returned = (lane.returned() + lane.parked()) as u64;
         let hidden = lane.records.len() as u64 - returned - u64::from(lane.records.in_flight());
-        let waiting =
-            (lane.tail - lane.fresh).saturating_sub(hidden) + returned - u64::from(first.is_returned());
+        let waiting = lane.untouched().saturating_sub(hidden) + returned - u64::from(first.is_returned());
         // A consumer that receives batches takes the followers along at each try, so none of them may be ready.
         let fails_its_batch = failures > 0 && lane.records.len() as u64 - hidden > 1;
         // A message that fails again and again blocks its group also between two tries.
@@ -103,15 +111,17 @@ impl Queue {
                 || visited.in_flight && lane.records.in_flight() > 0
                 || visited.delayed && (self.is_fifo() || !matches!(id, DEFAULT_LANE | AGAIN_LANE)))
             || visited.deleted && matches!(lane.role, LaneKind::Kept { .. })
+            || lane.trashed().is_some_and(|trashed| match trashed.cause {
+                RemovalCause::Expired => visited.expired,
+                _ => visited.discarded,
+            })
     }
 
     /// The places of the messages that a walk finds only through this chunk: the untouched ones, and the delayed ones between them.
     pub(crate) fn waiting_in(&self, chunk: &ChunkKey) -> Vec<u64> {
         let Some(lane) = self.lanes.get(&chunk.lane) else { return Vec::new() };
         let sequences = lane.fresh.max(chunk.number * CHUNK_MESSAGES)..(chunk.number + 1) * CHUNK_MESSAGES;
-        let waits =
-            |sequence: &u64| lane.records.get(*sequence).is_none_or(|record| record.state != State::Finished);
-        sequences.filter(waits).collect()
+        sequences.filter(|sequence| !lane.is_hole(*sequence)).collect()
     }
 }
 
@@ -167,10 +177,10 @@ impl Walk<'_> {
             self.look(Place { lane: here.id, sequence })?;
             match (here.lane.records.get(sequence), slot) {
                 (Some(record), _) => self.record(here, sequence, record),
-                (None, Some(slot)) => {
+                (None, Some(slot)) if !here.lane.is_hole(sequence) => {
                     self.visit(here, sequence, Record::new(slot, State::Returned { behind: 0 }))
                 }
-                (None, None) => {}
+                (None, _) => {}
             }
         }
         ControlFlow::Continue(())
@@ -197,7 +207,12 @@ impl Walk<'_> {
 impl Here<'_> {
     /// None: the message is finished.
     fn view(self, queue: QueueEpoch, sequence: u64, record: Record) -> Option<MessageView> {
+        let mut slot = record.slot;
         let state = match record.state {
+            State::Returned { .. } if let Some(Trashed { cause, priority, .. }) = self.lane.trashed() => {
+                slot = slot.out_of_trash();
+                MessageState::Trashed { cause, at_ms: record.slot.sent_ms, priority }
+            }
             State::Returned { .. } if !self.lane.is_stored() => MessageState::Deleted,
             State::Returned { .. } => MessageState::Ready,
             State::Leased { until_ms, .. } | State::Waiting { until_ms } => {
@@ -208,7 +223,7 @@ impl Here<'_> {
         };
         Some(MessageView {
             id: DeliveryId { queue, lane: self.id, sequence, generation: record.generation },
-            slot: record.slot,
+            slot,
             state,
             group: self.lane.group.clone().filter(|name| !shared_lanes::is_shared(name)),
         })

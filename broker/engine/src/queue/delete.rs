@@ -108,14 +108,15 @@ impl Queue {
     /// Takes a message with a record out of the queue. What becomes of its body is up to the caller.
     pub(super) fn finish(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        let (before, role) = (lane.records.len(), lane.role);
-        let Some(record) = lane.finish(sequence) else { return };
-        let (is_hole, is_head) = (lane.records.len() == before, sequence == lane.fresh);
-        if is_hole {
-            lane.forget_age(sequence, context.stamp_ms);
-        }
-        self.records -= usize::from(!is_hole);
-        self.holes += usize::from(is_hole);
+        let (before, role, is_passed) = (lane.records.len(), lane.role, sequence < lane.fresh);
+        let finished = match context.engine.has_takes() && !lane.is_hole(sequence) {
+            true => lane.records.remove(sequence),
+            false => lane.finish(sequence),
+        };
+        let Some(record) = finished else { return };
+        let (keeps_record, is_head) = (lane.records.len() == before, sequence == lane.fresh);
+        self.records -= usize::from(!keeps_record);
+        self.holes += usize::from(keeps_record);
         self.stored -= 1;
         match record.state {
             State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
@@ -123,8 +124,8 @@ impl Queue {
             State::Returned { .. } | State::Finished => {}
         }
         self.end_state(id, sequence, &record, role, context);
-        if is_head {
-            self.pass_fresh(id, &record.slot, context);
+        if is_head || !is_passed && !keeps_record {
+            self.pass_or_punch(id, sequence, &record.slot, context);
         }
     }
 }

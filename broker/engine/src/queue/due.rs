@@ -42,8 +42,8 @@ impl Queue {
                 self.confirm(id, sequence, record, context);
             } else if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
                 self.end_lease(id, sequence, context);
-            } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
-                // Those in front of it may not have moved yet. Among them it goes by its age, and so in its turn.
+            } else if self.is_fifo() && self.ages_in_line(&record) {
+                // Those in front of it may not have gone yet. Among them it goes by its age, and so in its turn.
                 self.make_ready(id, sequence, context);
             } else {
                 self.finish(id, sequence, context);
@@ -52,6 +52,12 @@ impl Queue {
             self.settle(id, context);
             context.effects.wake(self.epoch.queue);
         }
+    }
+
+    /// Whether a FIFO message that is too old at the end of its delay or lease must keep its order, in the dead-letter queue or the trash.
+    fn ages_in_line(&self, record: &Record) -> bool {
+        self.moves_by_age() && !record.is_returned()
+            || self.has_trash_lanes && matches!(record.state, State::Delayed { .. })
     }
 
     /// Ends a delay or a lease. Where the queue has a retry back-off, a message waits after a lease, unless its next
@@ -273,8 +279,11 @@ impl Queue {
             && let Some(slot) = lane.fresh_slot(self.epoch, id, &context.pages)
         {
             lane.fresh_sent_ms = slot.sent_ms;
-            let role = lane.role;
-            if lane.is_held_up() || !self.ages().must_go(&slot, role, context.stamp_ms) {
+            let (role, lane) = (lane.role, &self.lanes[&id]);
+            if lane.is_held_up()
+                || self.holds_ages(lane)
+                || !self.ages().must_go(&slot, role, context.stamp_ms)
+            {
                 break;
             }
             self.drop_fresh(id, &slot, context);
@@ -297,6 +306,10 @@ impl Queue {
                 self.rewindable -= u64::from(role != LaneKind::Dropped);
                 self.free_body(slot, context);
             }
+            LaneKind::Trash(_) | LaneKind::DroppedTrash => {
+                self.leave_trash(id, slot);
+                context.effects.dead_bodies.push(slot.body);
+            }
             LaneKind::Rewound { .. } if role.puts_back(slot) => {
                 self.stored -= 1;
                 self.count_deleted(context);
@@ -315,7 +328,7 @@ impl Queue {
         if is_retained && self.moves_by_age() {
             self.dead_letter(id, slot, DeadLetterReason::TimeToLive, context);
         } else {
-            self.free_body(&slot, context);
+            self.put_in_trash(id, slot, RemovalCause::Expired, context);
             self.totals.expired += 1;
             if !faults::is_active(Fault::ExpiryUncounted) {
                 self.count_removed(RemovalCause::Expired, 1, context);

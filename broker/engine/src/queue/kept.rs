@@ -16,7 +16,6 @@ use crate::lane::{Lane, LaneKind};
 use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, KEPT_SEGMENTS_MAX, KEPT_SPANS};
 use crate::message::{DeliveryId, LaneId, Slot};
-use crate::row::RowKey;
 use crate::trace::Step;
 
 impl Queue {
@@ -65,12 +64,8 @@ impl Queue {
             self.segments.insert(sent_ms, id);
             return id;
         }
-        let id = LaneId(self.next_lane);
-        debug_assert!(self.lanes.get(&id).is_none(), "a lane number is never used twice");
-        self.next_lane += 1;
-        self.lanes.insert(id, Lane::segment(sent_ms));
+        let id = self.add_lane(Lane::segment(sent_ms), context);
         self.segments.insert(sent_ms, id);
-        context.dirty.mark(RowKey::Queue(self.epoch));
         id
     }
 
@@ -113,7 +108,7 @@ impl Queue {
             lane.sort_open();
             lane.role = LaneKind::Rewound { from_ms: start_ms, at_ms: context.stamp_ms };
             lane.ticket = segment_ms;
-            let count = lane.tail - lane.fresh;
+            let count = lane.untouched();
             self.rewindable -= count;
             self.stored += count;
             self.count_entered(count, context);
@@ -143,16 +138,17 @@ impl Queue {
 
     /// Whether a place is behind all messages of a segment.
     pub(crate) fn is_end_of_segment(&self, place: &DeliveryId) -> bool {
-        let is_behind =
-            |lane: &Lane| matches!(lane.role, LaneKind::Kept { .. }) && place.sequence >= lane.tail;
+        let is_behind = |lane: &Lane| {
+            matches!(lane.role, LaneKind::Kept { .. } | LaneKind::Trash(_)) && place.sequence >= lane.tail
+        };
         place.queue == self.epoch && self.lanes.get(&place.lane).is_some_and(is_behind)
     }
 
-    /// Puts a segment out of the reach of rewinds. Its bodies are freed in bounded steps.
+    /// Puts a segment out of the reach of rewinds or undos. Its bodies are freed in bounded steps.
     pub(crate) fn drop_segment(&mut self, id: LaneId, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        let LaneKind::Kept { start_ms, .. } = lane.role else { return };
-        let messages = lane.tail - lane.fresh;
+        let LaneKind::Kept { start_ms, .. } = lane.role else { return self.drop_trash_segment(id, context) };
+        let messages = lane.untouched();
         lane.role = LaneKind::Dropped;
         self.rewindable -= messages;
         self.count_removed(RemovalCause::HistoryDropped, messages, context);

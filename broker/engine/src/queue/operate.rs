@@ -1,5 +1,5 @@
 //! Triage of single messages: removes them whatever their state, makes them ready before their time, or sends them back to where they
-//! came from.
+//! came from. From engine version 6 on, `take.rs` does that in batches.
 
 use super::{Cause, Context, Queue};
 use crate::attributes::QueueId;
@@ -38,7 +38,13 @@ impl Queue {
         context: &mut Context<'_>,
     ) -> Outcome {
         match self.finish_unleased(message, has_room, context) {
-            Ok(()) => {
+            Ok(slot) => {
+                if context.engine.has_takes() && !self.lanes[&message.lane].role.puts_back(&slot) {
+                    self.put_in_trash(message.lane, slot, RemovalCause::Removed, context);
+                } else {
+                    self.let_go(slot, context);
+                }
+                self.settle_after(message, context);
                 self.count_removed(RemovalCause::Removed, 1, context);
                 Outcome::Handled(Handled::Done)
             }
@@ -70,9 +76,11 @@ impl Queue {
             Err(Handled::Unsuited) => Deleted::Stale,
             Err(_) => Deleted::Gone,
             Ok(_) => {
-                if let Err(refused) = self.finish_unleased(message, has_room, context) {
-                    return refused;
+                match self.finish_unleased(message, has_room, context) {
+                    Ok(slot) => self.let_go(slot, context),
+                    Err(refused) => return refused,
                 }
+                self.settle_after(message, context);
                 self.count_deleted(context);
                 Deleted::Done
             }
@@ -80,19 +88,17 @@ impl Queue {
         Outcome::Deleted(vec![verdict])
     }
 
-    /// Finishes a message without a receipt handle. The caller enters it in the ledger.
+    /// Finishes a message without a receipt handle. Its body, its lane and the ledger are left to the caller.
     fn finish_unleased(
         &mut self,
         message: &DeliveryId,
         has_room: bool,
         context: &mut Context<'_>,
-    ) -> Result<(), Outcome> {
+    ) -> Result<Slot, Outcome> {
         let slot = self.take_out(message, has_room, context)?;
-        self.let_go(slot, context);
         self.totals.deleted += 1;
         context.trace.add(slot.body, Step::Removed);
-        self.settle_after(message, context);
-        Ok(())
+        Ok(slot)
     }
 
     /// The slot of a message that a receive may find.
@@ -132,7 +138,7 @@ impl Queue {
         }
     }
 
-    fn settle_after(&mut self, message: &DeliveryId, context: &mut Context<'_>) {
+    pub(super) fn settle_after(&mut self, message: &DeliveryId, context: &mut Context<'_>) {
         self.settle(message.lane, context);
         if self.locks_groups() {
             // The group may be unlocked now.
@@ -141,7 +147,7 @@ impl Queue {
     }
 
     /// Takes a message out of the queue whatever its state. What becomes of it, and settling its lane, is left to the caller.
-    fn take_out(
+    pub(super) fn take_out(
         &mut self,
         message: &DeliveryId,
         has_room: bool,
@@ -170,6 +176,7 @@ impl Queue {
         }
     }
 
+    /// Takes an untouched message out of the queue.
     pub(super) fn remove_untouched(
         &mut self,
         id: LaneId,
@@ -177,17 +184,30 @@ impl Queue {
         slot: &Slot,
         context: &mut Context<'_>,
     ) {
-        let Some(lane) = self.lanes.get_mut(&id) else { return };
         self.stored -= 1;
+        self.pass_or_punch(id, sequence, slot, context);
+    }
+
+    /// Finishes a message from `fresh` on that has no record: `fresh` passes it, or it leaves a hole.
+    pub(super) fn pass_or_punch(
+        &mut self,
+        id: LaneId,
+        sequence: u64,
+        slot: &Slot,
+        context: &mut Context<'_>,
+    ) {
+        let Some(lane) = self.lanes.get_mut(&id) else { return };
         if sequence == lane.fresh {
-            self.pass_fresh(id, slot, context);
+            return self.pass_fresh(id, slot, context);
+        }
+        if context.engine.has_takes() {
+            lane.records.punch(sequence);
         } else {
             lane.finish_untouched(sequence, *slot);
-            lane.forget_age(sequence, context.stamp_ms);
             self.records += 1;
             self.holes += 1;
-            context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
         }
+        context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
     }
 
     /// Makes a message ready that is in flight or delayed. The handle of that delivery is stale afterwards, as after any lease.
@@ -195,7 +215,7 @@ impl Queue {
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return Handled::Missing };
         let Some(record) = lane.records.get(sequence) else {
-            let is_untouched = (lane.fresh..lane.tail).contains(&sequence);
+            let is_untouched = (lane.fresh..lane.tail).contains(&sequence) && !lane.is_hole(sequence);
             return if is_untouched { Handled::Unsuited } else { Handled::Missing };
         };
         match record.state {

@@ -14,6 +14,7 @@ use crate::limits::ATTEMPTS_MAX;
 use crate::message::{LaneId, QueueEpoch};
 use crate::retention::RetentionFloor;
 use crate::row::RowKey;
+use crate::version::EngineVersion;
 
 const FORMAT: u8 = 2;
 /// Begins with the stored bytes and the lanes that a redrive has yet to mark. Engine version 1 has neither, so it never writes this.
@@ -166,8 +167,8 @@ impl Queue {
     }
 
     /// Builds the tables that follow from the rows.
-    pub(crate) fn finish_restore(&mut self, has_dead_letter_queue: bool) {
-        self.has_dead_letter_queue = has_dead_letter_queue;
+    pub(crate) fn finish_restore(&mut self, has_dead_letter_queue: bool, engine: &EngineVersion) {
+        (self.has_dead_letter_queue, self.has_trash_lanes) = (has_dead_letter_queue, engine.has_takes());
         self.deduplication.ring.build_index();
         self.index_all();
     }
@@ -192,7 +193,7 @@ pub(crate) fn capture_contents(queues: &[&Queue]) -> impl Iterator<Item = (RowKe
     for queue in queues {
         for (id, lane) in queue.lanes.iter() {
             lanes.push((queue.epoch, *id, Arc::clone(lane)));
-            if !lane.records.is_empty() {
+            if !lane.records.is_empty() || lane.records.holes() > 0 {
                 with_records.push((queue.epoch, *id, Arc::clone(lane)));
             }
         }
@@ -202,7 +203,7 @@ pub(crate) fn capture_contents(queues: &[&Queue]) -> impl Iterator<Item = (RowKe
     let records = with_records.into_iter().flat_map(|(epoch, id, lane)| {
         let mut next = 0;
         std::iter::from_fn(move || {
-            let number = lane.next_records_row(next)?;
+            let number = lane.records.next_row(next)?;
             next = number + 1;
             Some((RowKey::Records(epoch, id, number), lane.encode_records(number)?))
         })

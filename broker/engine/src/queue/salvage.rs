@@ -3,7 +3,7 @@
 use super::{Context, Lanes, Queue};
 use crate::attributes::QueueAttributes;
 use crate::catalogue::{OrderNumbers, Redrive, Rewind};
-use crate::lane::LaneKind;
+use crate::lane::{Lane, LaneKind};
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
 use crate::retention::RetentionFloor;
 use crate::shard::Stray;
@@ -48,7 +48,7 @@ impl Queue {
     pub(crate) fn give_up(&mut self, id: LaneId, sequences: &[u64]) {
         let is_fifo = self.is_fifo();
         if let Some(lane) = self.lanes.get_mut(&id) {
-            if !lane.is_stored() {
+            if !lane.is_stored() && lane.trashed().is_none() {
                 // Its messages have no records that could say which of them are gone.
                 self.lanes.remove(&id);
                 return;
@@ -66,7 +66,7 @@ impl Queue {
 
     /// Takes out the lanes that only wait to be freed, as the remains of a queue. Tables over the lanes stay as they were.
     pub(crate) fn take_dropped(&mut self) -> Self {
-        let lanes = self.lanes.extract(|lane| lane.role == LaneKind::Dropped);
+        let lanes = self.lanes.extract(Lane::is_dropped);
         Self { lanes, ..Self::new(self.epoch, self.attributes.clone()) }
     }
 

@@ -229,10 +229,15 @@ impl Queue {
         if let Some(id) = self.lanes.of_group(group) {
             return id;
         }
+        self.add_lane(Lane::new(Some(group.into())), context)
+    }
+
+    /// Gives a new lane the next number.
+    pub(super) fn add_lane(&mut self, lane: Lane, context: &mut Context<'_>) -> LaneId {
         let id = LaneId(self.next_lane);
         debug_assert!(self.lanes.get(&id).is_none(), "a lane number is never used twice");
         self.next_lane += 1;
-        self.lanes.insert(id, Lane::new(Some(group.into())));
+        self.lanes.insert(id, lane);
         context.dirty.mark(RowKey::Queue(self.epoch));
         id
     }

@@ -49,6 +49,7 @@ impl Queue {
                 self.segments.remove(&start_ms);
             }
             self.rewound.remove(&id);
+            self.trash.remove(&id);
             self.lanes.remove(&id);
             if holds_default && !self.holds_default_lane() {
                 self.settle(DEFAULT_LANE, context);
@@ -69,7 +70,7 @@ impl Queue {
     /// What the tables should hold of a lane.
     fn listing(&self, id: LaneId, lane: &Lane, is_ready: bool) -> Listing {
         // What is delayed goes when it would come out, and so does what waits behind it.
-        let due_ms = if self.is_fifo() && lane.is_held_up() { None } else { self.ages().head_due_ms(lane) };
+        let due_ms = if self.holds_ages(lane) { None } else { self.ages().head_due_ms(lane) };
         let due_ms = match self.aging_run(lane) {
             Some((run_ms, _)) => Some(due_ms.map_or(run_ms, |head_ms| head_ms.min(run_ms))),
             None => due_ms,
@@ -142,10 +143,11 @@ impl Queue {
     pub(super) fn index_all(&mut self) {
         self.segments.clear();
         self.rewound.clear();
+        self.trash.clear();
         self.leaving.clear();
         self.oldest_behind.clear();
         (self.stored, self.in_flight, self.leased, self.delayed, self.rewindable) = (0, 0, 0, 0, 0);
-        (self.records, self.holes, self.group_bytes, self.redrive.lanes) = (0, 0, 0, 0);
+        (self.trashed, self.records, self.holes, self.group_bytes, self.redrive.lanes) = (0, 0, 0, 0, 0);
         let (mut timers, mut age_timers) = (Vec::new(), Vec::new());
         // A change of attributes rarely moves a lane in these two tables, so they only get the differences.
         let (mut ready, mut oldest) = (Vec::new(), Vec::new());
@@ -180,14 +182,18 @@ impl Queue {
     /// Adds a lane to the sums and the small tables.
     fn count_lane(&mut self, id: LaneId, lane: &Lane) {
         match lane.role {
-            LaneKind::Live => self.stored += lane.tail - lane.fresh,
+            LaneKind::Live => self.stored += lane.untouched(),
             LaneKind::Kept { start_ms, .. } => {
-                self.rewindable += lane.tail - lane.fresh;
+                self.rewindable += lane.untouched();
                 self.segments.insert(start_ms, id);
             }
-            LaneKind::Dropped => {}
+            LaneKind::Trash(_) => {
+                self.trashed += lane.untouched();
+                self.trash.insert(id);
+            }
+            LaneKind::Dropped | LaneKind::DroppedTrash => {}
             LaneKind::Rewound { .. } => {
-                self.stored += lane.tail - lane.fresh;
+                self.stored += lane.untouched();
                 self.rewound.insert(id);
             }
         }

@@ -4,22 +4,30 @@ use super::Shard;
 use crate::attributes::QueueId;
 use crate::browse::{Blockage, BrowseBounds, Browsed, LaneByAge, MessageView, Place, Visited};
 use crate::chunk::Pages;
-use crate::message::LaneId;
+use crate::message::{LaneId, QueueEpoch};
 
 impl Shard {
     /// Visits messages of a queue from a place on: as many as `accept` takes up to `found_max`, looking at `looks_max` at
     /// most. `pages` holds closed chunks that an earlier step asked for; where one is missing, the step ends and asks for
     /// it and those behind it, `pages_max` in all. None: the shard has no such queue.
+    ///
+    /// An `epoch` may be in the trash. Without one, the walk is in the present epoch.
+    #[expect(clippy::too_many_arguments)]
     pub fn browse(
         &self,
         queue: QueueId,
+        epoch: Option<u32>,
         from: Place,
         visited: Visited,
         bounds: BrowseBounds,
         pages: &Pages,
         accept: &mut dyn FnMut(&MessageView) -> bool,
     ) -> Option<Browsed> {
-        Some(self.holder(queue)?.browse(from, visited, bounds, pages, accept))
+        let queue = match epoch {
+            Some(epoch) => self.reachable(QueueEpoch { queue, epoch })?.0,
+            None => self.holder(queue)?,
+        };
+        Some(queue.browse(from, visited, bounds, pages, accept))
     }
 
     /// The blocked groups among `lanes_max` lanes of a FIFO queue, those with the oldest messages first, and where to go on.

@@ -63,6 +63,7 @@ impl Shard {
         if known.is_none() {
             // A purge: the old epoch becomes remains, and the new one begins empty.
             let mut queue = Queue::new(epoch, attributes.clone());
+            queue.has_trash_lanes = self.engine.has_takes();
             self.on_queue(id, &Pages::default(), |purged, context| {
                 purged.count_all_removed(RemovalCause::Purged, context);
             });
@@ -160,7 +161,7 @@ impl Shard {
             trace: self.trace.of(entry.key().queue, self.stamp_ms),
             steps: STEPS_MAX,
             is_crowded: false,
-            holes_left: 0,
+            trash_seconds: 0,
             counted_from: None,
         };
         if !entry.get_mut().clean_up(&mut context) {

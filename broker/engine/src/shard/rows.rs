@@ -6,6 +6,7 @@ use crate::capture::Capture;
 use crate::chunk::{ChunkKey, Pages};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
+use crate::lane::Lane;
 use crate::ledger::{DeletedQueue, Removals};
 use crate::limits::DELETED_QUEUES_MAX;
 use crate::message::{BodyRef, QueueEpoch};
@@ -14,6 +15,8 @@ use crate::row::RowKey;
 use crate::version::EngineVersion;
 
 const FORMAT: u8 = 2;
+/// Has the time of the trash lanes after the engine version. Only version 6 has one.
+const TRASH_TIME_FORMAT: u8 = 3;
 
 impl Shard {
     /// How many rows a checkpoint would write.
@@ -52,12 +55,16 @@ impl Shard {
     fn row(&self, key: &RowKey) -> Option<Vec<u8>> {
         let epoch = match key {
             RowKey::Machine => {
-                let mut out = Writer::with_format(FORMAT);
+                let mut out = Writer::with_format(self.trash_seconds.map_or(FORMAT, |_| TRASH_TIME_FORMAT));
                 let engine = match faults::is_active(Fault::EngineForgotten) {
                     true => &EngineVersion::default(),
                     false => &self.engine,
                 };
-                engine.encode(&mut out).int(self.revision).int(self.stamp_ms).int(self.hash);
+                engine.encode(&mut out);
+                if let Some(seconds) = self.trash_seconds {
+                    out.int(seconds.into());
+                }
+                out.int(self.revision).int(self.stamp_ms).int(self.hash);
                 if engine.has_ledgers() {
                     self.removals.encode(&mut out);
                     out.list(&self.deleted_queues, DeletedQueue::encode);
@@ -86,7 +93,7 @@ impl Shard {
         self.queues.values().chain(self.trash.queues.values()).chain(self.removed.values())
     }
 
-    fn find_epoch(&self, epoch: QueueEpoch) -> Option<(&Queue, Standing)> {
+    pub(super) fn find_epoch(&self, epoch: QueueEpoch) -> Option<(&Queue, Standing)> {
         let live = self.queues.get(&epoch.queue).filter(|queue| queue.epoch == epoch);
         live.map(|queue| (queue, Standing::Live))
             .or_else(|| Some((self.trash.queues.get(&epoch)?, Standing::Trashed)))
@@ -101,8 +108,11 @@ impl Shard {
         const ORPHAN: DecodeError = DecodeError { what: "a row of a queue that is not there" };
         match key {
             RowKey::Machine => {
-                let mut from = Reader::with_format(row, FORMAT, "the row of a shard")?;
+                let has_trash_time = row.first() == Some(&TRASH_TIME_FORMAT);
+                let format = if has_trash_time { TRASH_TIME_FORMAT } else { FORMAT };
+                let mut from = Reader::with_format(row, format, "the row of a shard")?;
                 self.engine = EngineVersion::decode(&mut from)?;
+                self.trash_seconds = has_trash_time.then(|| from.int32()).transpose()?;
                 (self.revision, self.stamp_ms, self.hash) = (from.int()?, from.int()?, from.int()?);
                 if self.engine.has_ledgers() {
                     self.removals = Removals::decode(&mut from)?;
@@ -135,6 +145,24 @@ impl Shard {
         Ok(())
     }
 
+    /// As [`Shard::restore`], but it leaves out all messages that are not in the trash. Those can take as much memory as a broker has.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn restore_only_trash(&mut self, key: &RowKey, row: &[u8]) -> Result<(), DecodeError> {
+        let is_needed = match *key {
+            RowKey::Machine | RowKey::Queue(_) => true,
+            RowKey::Lane(epoch, _) => {
+                self.trash.queues.contains_key(&epoch) || Lane::decode(row)?.trashed().is_some()
+            }
+            RowKey::Records(epoch, lane, _) => {
+                self.find_epoch(epoch).is_some_and(|(it, _)| it.lane_end(lane).is_some())
+            }
+            RowKey::Deduplication(..) | RowKey::DeduplicationBlock(..) | RowKey::Chunk(_) => false,
+        };
+        if is_needed { self.restore(key, row) } else { Ok(()) }
+    }
+
     /// Whether the row of a closed chunk belongs to this state, as far as it was restored: untouched messages lie in it.
     pub fn needs_chunk(&self, key: &ChunkKey) -> bool {
         self.find_epoch(key.queue).is_some_and(|(queue, _)| queue.needs_chunk(key))
@@ -163,10 +191,14 @@ impl Shard {
         let ids: Vec<QueueId> = self.queues.keys().copied().collect();
         for id in ids {
             let is_known = self.knows_dead_letter_queue(id);
-            self.on_queue(id, &Pages::default(), |queue, _| queue.finish_restore(is_known));
+            self.on_queue(id, &Pages::default(), |queue, context| {
+                queue.finish_restore(is_known, context.engine)
+            });
         }
         for epoch in Vec::from_iter(self.trash()) {
-            self.on_trashed(epoch, &Pages::default(), |queue, _| queue.finish_restore(false));
+            self.on_trashed(epoch, &Pages::default(), |queue, context| {
+                queue.finish_restore(false, context.engine)
+            });
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::queue::Queue;
 use crate::retention::RetentionFloor;
 
 impl Shard {
-    /// Visits every message, queue by queue, also deleted ones that a rewind could bring back. `chunk` reads a closed chunk;
+    /// Visits every message, queue by queue, also those that a rewind or an undo could bring back. `chunk` reads a closed chunk;
     /// None: it cannot be read.
     pub fn survey(&self, chunk: impl FnMut(&ChunkKey) -> Option<Chunk>, visit: impl FnMut(Seen)) {
         Self::survey_queues(self.queues.values(), chunk, visit);
@@ -30,7 +30,7 @@ impl Shard {
         mut chunk: impl FnMut(&ChunkKey) -> Option<Chunk>,
         mut visit: impl FnMut(Seen),
     ) {
-        let visited = Visited { deleted: true, ..Visited::STORED };
+        let visited = Visited::ALL;
         let bounds = BrowseBounds { found_max: usize::MAX, looks_max: usize::MAX, pages_max: 1, lane: None };
         for queue in queues {
             let mut from = Some(Place::FIRST);

@@ -6,13 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Shard, Sizes};
+use super::{Shard, Sizes, TrashLanes};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::catalogue::Change;
 use crate::chunk::{ChunkKey, NamedPages, Pages};
 use crate::faults::{self, Fault};
 use crate::ledger::{Ledger, RemovalCause, Removals};
-use crate::limits::{AGED_HOLES_MAX, LANES_TOUCHED_MAX};
+use crate::limits::LANES_TOUCHED_MAX;
 use crate::meaning::{QueueUpdate, TrashedEpoch};
 use crate::message::QueueEpoch;
 use crate::queue::{Context, Queue, relist};
@@ -74,6 +74,17 @@ impl Shard {
             memory_bytes,
             ledger: queue.ledger(),
         })
+    }
+
+    /// The expired and discarded messages of an epoch that is live or in the trash.
+    pub fn trash_lanes(&self, epoch: QueueEpoch) -> TrashLanes {
+        self.reachable(epoch).map(|(queue, _)| queue.trash_lanes()).unwrap_or_default()
+    }
+
+    /// The same for all epochs that have any. It looks at every queue.
+    pub fn all_trash_lanes(&self) -> impl Iterator<Item = (QueueEpoch, TrashLanes)> {
+        let all = self.queues.values().chain(self.trash.queues.values());
+        all.filter(|queue| queue.trashed() > 0).map(|queue| (queue.epoch, queue.trash_lanes()))
     }
 
     /// Takes the changes of a command, and keeps the epochs that they list in the trash.
@@ -205,6 +216,7 @@ impl Shard {
         pages: &Pages,
         operation: impl FnOnce(&mut Queue, &mut Context<'_>) -> T,
     ) -> Option<T> {
+        let trash_seconds = self.trash_seconds();
         let queue = self.trash.queues.get_mut(&epoch)?;
         let (totals, before, mut untraced) = (queue.totals, queue.ledger(), Recorder::default());
         let mut context = Context {
@@ -218,7 +230,7 @@ impl Shard {
             trace: untraced.of(epoch.queue, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: false,
-            holes_left: AGED_HOLES_MAX.saturating_sub(queue.sizes().holes),
+            trash_seconds,
             counted_from: self.counted_from,
         };
         let result = operation(queue, &mut context);

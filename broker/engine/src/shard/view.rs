@@ -34,13 +34,13 @@ pub struct Counts {
 /// How much state a shard holds in memory, all queues together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sizes {
-    /// Messages with state of their own: in flight, delayed, returned, or removed from the middle of a backlog.
+    /// Messages with state of their own: in flight, delayed or returned, and the `holes`.
     pub records: usize,
     /// Messages in flight or delayed.
     pub hidden: usize,
     /// Those of them that are delayed.
     pub delayed: usize,
-    /// Messages that were removed from the middle of a backlog, at most [`HOLES_MAX`](crate::limits::HOLES_MAX).
+    /// Messages that an engine version before 6 has removed from the middle of a backlog, at most [`HOLES_MAX`](crate::limits::HOLES_MAX).
     pub holes: usize,
     /// Message groups that hold messages, and one lane a queue.
     pub lanes: usize,
@@ -191,7 +191,7 @@ impl Shard {
     /// Bodies that its messages need, also those that a rewind or an undo can bring back. More may wait to be freed.
     pub fn bodies(&self) -> u64 {
         let all = self.queues.values().chain(self.trash.queues.values());
-        all.map(|queue| queue.counts().0 + queue.rewindable()).sum()
+        all.map(|queue| queue.counts().0 + queue.rewindable() + queue.trashed()).sum()
     }
 
     /// The bodies of its queues without the trash, and their bytes as far as [`Counts::bytes`] counts them.

@@ -7,10 +7,12 @@ use cmq_engine::limits::CHUNK_MESSAGES;
 use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::{Handled, Outcome};
 
+use crate::model::take::TRASHED;
 use crate::model::workload::SLOTS;
 use crate::model::world::World;
 
 const ALL: Visited = Visited::STORED;
+const BOUNDS: BrowseBounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: None };
 
 /// Steps that a walk may need: more means that it does not get on.
 const STEPS_MAX: usize = 10_000;
@@ -30,7 +32,7 @@ impl World {
         let mut from = Some(Place::FIRST);
         for _ in 0..STEPS_MAX {
             let Some(place) = from else { return seen };
-            let step = self.replica.shard.browse(queue, place, visited, bounds, &pages, &mut |_| true);
+            let step = self.replica.shard.browse(queue, None, place, visited, bounds, &pages, &mut |_| true);
             let Some(step) = step else { return seen };
             assert!(step.found.len() <= bounds.found_max && step.looked_at <= bounds.looks_max);
             assert!(
@@ -45,29 +47,33 @@ impl World {
         panic!("a walk that does not end");
     }
 
-    /// All messages of a queue, each in its state, as the model has them.
+    pub(crate) fn walk_whole(&mut self, slot: usize, visited: Visited) -> Vec<MessageView> {
+        self.walk(slot, visited, BOUNDS, |_| ())
+    }
+
+    /// All messages of a queue, each in its state, as the model has them. It checks the trash too.
     pub(crate) fn walk_at_rest(&mut self, slot: usize) -> Vec<MessageView> {
-        let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: None };
-        let seen = self.walk(slot, ALL, bounds, |_| ());
+        let (seen, trashed) = (self.walk_whole(slot, ALL), self.walk_whole(slot, TRASHED));
+        self.model.check_trash_walk(self.queue(slot), &trashed);
         self.model.check_walk(self.queue(slot), &seen, self.now_ms);
         for state in 0..3 {
             let visited =
-                Visited { ready: state == 0, in_flight: state == 1, delayed: state == 2, deleted: false };
+                Visited { ready: state == 0, in_flight: state == 1, delayed: state == 2, ..Visited::NONE };
             let is_it = |view: &&MessageView| match view.state {
                 MessageState::Ready => visited.ready,
                 MessageState::InFlight { .. } => visited.in_flight,
                 MessageState::Delayed { .. } => visited.delayed,
-                MessageState::Deleted => visited.deleted,
+                MessageState::Deleted | MessageState::Trashed { .. } => false,
             };
             let expected: Vec<MessageView> = seen.iter().filter(is_it).cloned().collect();
-            assert_eq!(self.walk(slot, visited, bounds, |_| ()), expected);
+            assert_eq!(self.walk_whole(slot, visited), expected);
         }
         if let Some(view) = seen.first()
             && let Some(group) = &view.group
         {
             let lane = self.replica.shard.lane_of_group(self.queue(slot), group);
             assert_eq!(lane, Some(view.id.lane));
-            let in_group = self.walk(slot, ALL, BrowseBounds { lane, ..bounds }, |_| ());
+            let in_group = self.walk(slot, ALL, BrowseBounds { lane, ..BOUNDS }, |_| ());
             assert!(in_group.iter().eq(seen.iter().filter(|view| Some(view.id.lane) == lane)));
         }
         seen
@@ -104,14 +110,16 @@ impl World {
         }
     }
 
-    /// The deleted messages that a removal of `message` takes with it; none unless it is behind them.
+    /// The deleted or trashed messages that a removal of `message` takes with it; none unless it is behind them.
     pub(crate) fn segment_of(&mut self, message: &DeliveryId) -> Vec<MessageView> {
         let slot = (0..SLOTS).find(|slot| self.queue(*slot) == message.queue.queue);
         let Some(slot) = slot.filter(|_| self.model.is_version_4) else { return Vec::new() };
-        let deleted = Visited { ready: false, in_flight: false, delayed: false, deleted: true };
-        let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: Some(message.lane) };
-        let segment = self.walk(slot, deleted, bounds, |_| ());
-        if segment.iter().all(|view| view.id.sequence < message.sequence) { segment } else { Vec::new() }
+        let end = self.replica.shard.lane_end(message.queue.queue, message.lane);
+        if end.is_none_or(|end| message.sequence < end) {
+            return Vec::new();
+        }
+        let bounds = BrowseBounds { lane: Some(message.lane), ..BOUNDS };
+        self.walk(slot, Visited { deleted: true, ..TRASHED }, bounds, |_| ())
     }
 
     pub(crate) fn return_one(&mut self, slot: usize, nth: usize, off: u32) {

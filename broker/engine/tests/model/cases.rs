@@ -15,10 +15,12 @@ use crate::model::world::World;
 
 mod attempts;
 mod behind;
+mod holes;
 mod ledgers;
 mod lineages;
 mod order;
 mod returns;
+mod takes;
 mod version_2;
 
 const PLAIN: usize = 0;
@@ -36,6 +38,18 @@ fn attributes(slot: usize) -> QueueAttributes {
 }
 
 impl World {
+    fn newest() -> Self {
+        let mut world = Self::new();
+        world.run(&Op::RaiseToTakes);
+        world
+    }
+
+    fn pass(&mut self, ms: u64) {
+        self.now_ms += ms;
+        self.quiesce();
+        self.checkpoint_and_crash();
+    }
+
     fn put(&mut self, slot: usize, change: impl FnOnce(&mut QueueAttributes)) {
         let mut attributes = attributes(slot);
         change(&mut attributes);

@@ -11,6 +11,8 @@ mod ledger;
 mod operator;
 mod receive;
 mod send;
+mod take;
+mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +25,7 @@ use cmq_engine::message::{BodyRef, DeadLetter, DeliveryId, QueueEpoch};
 
 use attempts::Attempt;
 use ledger::{Floor, Removed};
+use trash::Trashed;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -55,14 +58,15 @@ impl Line {
     }
 }
 
-/// A deleted message that a rewind could bring back.
+/// A message that has left its queue, and that a rewind or an undo could bring back.
 #[derive(Clone, Debug)]
 struct Kept {
     body: BodyRef,
     bytes: u32,
     sent_ms: u64,
     dead_letter: Option<DeadLetter>,
-    /// Whether a change of the rewind time put it out of reach.
+    line: Line,
+    /// Whether it is out of reach before its time, and only waits to be freed.
     is_lost: bool,
 }
 
@@ -144,7 +148,7 @@ impl Message {
     fn to_kept(&self) -> Kept {
         let Self { body, bytes, sent_ms, dead_letter, .. } = *self;
         let dead_letter = dead_letter.map(|moved| DeadLetter { earlier_receives: 0, ..moved });
-        Kept { body, bytes, sent_ms, dead_letter, is_lost: false }
+        Kept { body, bytes, sent_ms, dead_letter, line: self.line.clone().kept(), is_lost: false }
     }
 }
 
@@ -157,6 +161,8 @@ struct Queue {
     /// In the order of their arrival.
     messages: Vec<Message>,
     kept: Vec<Kept>,
+    /// In the order of their removal.
+    trash: Vec<Trashed>,
     /// Number of the latest rewind.
     rewinds: u64,
     /// The latest one.
@@ -199,6 +205,8 @@ pub(crate) struct Model {
     pub(crate) is_version_5: bool,
     /// The first body that was sent under engine version 6.
     pub(crate) version_6_from: Option<BodyRef>,
+    /// What the shard was told last of the time for which it keeps trash.
+    trash_seconds: Option<u32>,
     /// What all queues have counted, also those that are gone.
     removed: Removed,
     pub(crate) raised_at: Option<BodyRef>,

@@ -3,20 +3,25 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+mod takes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
+use cmq_engine::browse::Visited;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Labels, PutMode, TrashCommand, TrashEntry};
 use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::ledger::RemovalCause;
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Deleted, Outcome, VisibilityChange};
 use cmq_engine::row::RowKey;
+use cmq_engine::take::Fate;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion, TRASH_SINCE};
 use proptest::prelude::*;
 
 use super::config;
 use super::replica::{Replica, Step};
+use super::take::DISCARDED;
 
 const NAMES: [&str; 2] = ["standard", "ordered.fifo"];
 const HIDDEN_MS: u64 = 5_000;
@@ -38,6 +43,13 @@ enum Op {
         nth: usize,
         hides_ms: Option<u64>,
     },
+    /// Gives each so manyth message of an epoch a fate. A move goes to the queue that has its name.
+    Take {
+        nth: usize,
+        visited: Visited,
+        stride: usize,
+        fate: Fate,
+    },
     Raise,
     Create(usize),
     Purge(usize),
@@ -52,7 +64,11 @@ enum Op {
 fn ops() -> impl Strategy<Value = Vec<Op>> {
     let (queue, count) = (0..NAMES.len(), prop_oneof![9 => 1..6_usize, 1 => Just(600)]);
     let send = (queue.clone(), 0..3_u8, count, prop::bool::weighted(0.2));
+    let ends = [Fate::Discard, Fate::Erase, Fate::Finish, Fate::FinishIfReady, Fate::MakeReady];
+    let fate = prop_oneof![1 => Just(Fate::Discard), 2 => Just(Fate::Move(None)), 3 => prop::sample::select(ends.to_vec())];
+    let take = (0..8_usize, prop_oneof![2 => Just(Visited::STORED), 1 => Just(DISCARDED)], 1..4_usize, fate);
     let op = prop_oneof![
+        5 => take.prop_map(|(nth, visited, stride, fate)| Op::Take { nth, visited, stride, fate }),
         6 => send.prop_map(|(queue, group, count, is_delayed)| Op::Send { queue, group, count, is_delayed }),
         3 => (queue.clone(), any::<bool>()).prop_map(|(queue, deletes)| Op::Receive { queue, deletes }),
         3 => (0..8_usize, prop::option::of(prop_oneof![Just(0), 0..HIDDEN_MS]))
@@ -90,6 +106,8 @@ struct World {
     now_ms: u64,
     index: u64,
     model: BTreeMap<QueueEpoch, Vec<Message>>,
+    /// What the trash lanes of each epoch have.
+    discarded: BTreeMap<QueueEpoch, Vec<Message>>,
     /// The bodies that the shard has taken and not freed.
     bodies: BTreeSet<BodyRef>,
     /// Whether all messages have come under the newest engine version.
@@ -109,6 +127,7 @@ impl World {
             now_ms: 1_000_000,
             index: 0,
             model: BTreeMap::new(),
+            discarded: BTreeMap::new(),
             bodies: BTreeSet::new(),
             began_newest: engine == *ENGINE_VERSIONS.end(),
         };
@@ -167,6 +186,7 @@ impl World {
             Op::Send { queue, group, count, is_delayed } => self.send(NAMES[queue], group, count, is_delayed),
             Op::Receive { queue, deletes } => _ = self.receive(NAMES[queue], deletes),
             Op::Finish { nth, hides_ms } => self.finish(nth, hides_ms),
+            Op::Take { nth, visited, stride, fate } => self.take(nth, visited, stride, fate),
             Op::Raise => self.raise(*ENGINE_VERSIONS.end()),
             Op::Create(queue) => {
                 let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
@@ -347,6 +367,8 @@ impl World {
         let trash = Vec::from_iter(self.catalogue.trash().cloned());
         let live = Vec::from_iter(NAMES.iter().filter_map(|name| self.live(name)));
         self.model.retain(|epoch, _| live.contains(epoch) || trash.iter().any(|it| it.epoch() == *epoch));
+        self.discarded.retain(|epoch, _| self.model.contains_key(epoch));
+        self.check_discarded();
         for entry in &trash {
             if let Some(target) = live.iter().find(|live| Some(live.queue) == entry.returns_to) {
                 let mut returned = self.take_ready(entry);
@@ -462,6 +484,10 @@ fn messages_in_the_trash_take_no_budget_and_expire_without_a_second_count() {
     assert_eq!(world.bodies.len(), 5);
     world.now_ms += u64::from(QueueAttributes::default().settings.retention_seconds) * 1_000;
     world.model.clear();
+    world.settle();
+    let lanes = Vec::from_iter(world.replica.shard.all_trash_lanes().map(|(_, lanes)| lanes.expired));
+    assert_eq!((lanes, world.bodies.len()), (vec![5], 5));
+    world.now_ms += 86_400_000;
     world.settle();
     assert_eq!(world.bodies.len(), 0);
     let removals = world.replica.shard.removals();

@@ -4,8 +4,12 @@ use cmq_engine::attributes::{
     DeadLetterPolicy, DeadLetterRule, DeduplicationScope, GroupLimits, QueueAttributes, QueueId, QueueKind,
     QueueSettings, RetryBackoff,
 };
+use cmq_engine::browse::Visited;
 use cmq_engine::command::{NewMessage, Origin, StaleHandle};
+use cmq_engine::take::Fate;
 use proptest::prelude::*;
+
+use crate::model::take::{DELETED, DISCARDED, EXPIRED};
 
 /// Places of queues; each holds a queue of its kind, or none.
 pub(crate) const SLOTS: usize = 8;
@@ -27,6 +31,25 @@ pub(crate) fn chained_slot(slot: usize) -> Option<usize> {
 
 pub(crate) fn is_fifo(slot: usize) -> bool {
     matches!(slot, 3 | 4 | 7)
+}
+
+/// Which of the messages that a walk finds are taken.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Choice {
+    pub(crate) visited: Visited,
+    pub(crate) nth: usize,
+    pub(crate) count: usize,
+    pub(crate) stride: usize,
+    pub(crate) addresses: Addresses,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Addresses {
+    Fresh,
+    /// Those of the walk before.
+    Earlier,
+    /// Each place with the body of the next.
+    Shifted,
 }
 
 #[derive(Clone, Debug)]
@@ -96,6 +119,25 @@ pub(crate) enum Op {
         lane: u64,
         sequence: u64,
     },
+    /// Gives messages any fate but a move.
+    Take {
+        slot: usize,
+        choice: Choice,
+        fate: Fate,
+    },
+    /// Takes messages to a queue, or each to its source.
+    Move {
+        slot: usize,
+        choice: Choice,
+        to: Option<usize>,
+    },
+    KeepTrash {
+        seconds: u32,
+    },
+    /// Drops the oldest segment of the trash.
+    DropTrash {
+        slot: usize,
+    },
     Expire,
     /// Expires until nothing is due.
     Quiesce,
@@ -147,8 +189,8 @@ pub(crate) enum Op {
     RaiseToLedgers,
     /// Goes on with engine version 5, whose floors end.
     RaiseToBoundedFloors,
-    /// Goes on with engine version 6, which sees old messages behind newer ones.
-    RaiseToRuns,
+    /// Goes on with engine version 6, which has takes and trash lanes, and sees old messages behind newer ones.
+    RaiseToTakes,
     /// Deletes a message without a lease, as the broker does at the end of a move.
     DeleteUnleased {
         slot: usize,
@@ -176,7 +218,7 @@ pub(crate) fn ops() -> impl Strategy<Value = Vec<Op>> {
     (
         prop::option::weighted(
             0.7,
-            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 1 => Just(Op::RaiseToLedgers), 1 => Just(Op::RaiseToBoundedFloors), 3 => Just(Op::RaiseToRuns)],
+            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 1 => Just(Op::RaiseToLedgers), 1 => Just(Op::RaiseToBoundedFloors), 5 => Just(Op::RaiseToTakes)],
         ),
         first.collect::<Vec<_>>(),
         prop_oneof![small, large],
@@ -232,6 +274,7 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
             .prop_map(|(slot, nth, off)| Op::ReturnOne { slot, nth, off }),
         1 => (slot(), 0_u64..5, 0_u64..2_000)
             .prop_map(|(slot, lane, sequence)| Op::OperateForged { slot, lane, sequence }),
+        20 => take(),
         3 => Just(Op::Expire),
         6 => Just(Op::Quiesce),
         10 => prop_oneof![0_u64..50, 0_u64..5_000, 0_u64..100_000, 200_000_u64..400_000].prop_map(|ms| Op::Wait { ms }),
@@ -246,7 +289,7 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         1 => dead_letters().prop_map(|slot| Op::StopRedrive { slot }),
         2 => (dead_letters(), nth()).prop_map(|(slot, nth)| Op::RedriveOne { slot, nth }),
         1 => (0..SLOTS).prop_map(|without| Op::Complete { without }),
-        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers), Just(Op::RaiseToBoundedFloors), Just(Op::RaiseToRuns)],
+        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers), Just(Op::RaiseToBoundedFloors), Just(Op::RaiseToTakes)],
         2 => prop_oneof![
             4 => (0..SLOTS, 0..2_000_usize).prop_map(|(slot, nth)| Op::DeleteUnleased { slot, nth }),
             2 => (0..SLOTS).prop_map(|slot| Op::DropHistory { slot }),
@@ -256,6 +299,30 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         6 => Just(Op::Checkpoint),
         5 => Just(Op::Crash),
     ]
+}
+
+fn take() -> impl Strategy<Value = Op> {
+    use Fate::{Discard, Erase, Finish, FinishIfReady, MakeReady};
+    let fate =
+        prop::sample::select(&[Discard, Discard, Discard, Erase, Erase, Finish, FinishIfReady, MakeReady]);
+    let removed = || prop::sample::select(&[DELETED, EXPIRED, DISCARDED]);
+    let any_place = || prop_oneof![3 => Just(Visited::STORED), 2 => removed()];
+    let source = prop_oneof![slot(), dead_letters()];
+    prop_oneof![
+        12 => (slot(), choice(any_place()), fate).prop_map(|(slot, choice, fate)| Op::Take { slot, choice, fate }),
+        4 => (source, choice(any_place()), prop::option::of(slot()))
+            .prop_map(|(slot, choice, to)| Op::Move { slot, choice, to }),
+        5 => (slot(), choice(removed())).prop_map(|(slot, choice)| Op::Move { slot, choice, to: Some(slot) }),
+        1 => prop::sample::select(&[0, 1, 30, 500, 86_400]).prop_map(|seconds| Op::KeepTrash { seconds }),
+        1 => slot().prop_map(|slot| Op::DropTrash { slot }),
+    ]
+}
+
+fn choice(visited: impl Strategy<Value = Visited>) -> impl Strategy<Value = Choice> {
+    let addresses = prop_oneof![6 => Just(Addresses::Fresh), 2 => Just(Addresses::Earlier), 1 => Just(Addresses::Shifted)];
+    (visited, nth(), prop_oneof![1_usize..6, 1_usize..1_200], 1_usize..4, addresses).prop_map(
+        |(visited, nth, count, stride, addresses)| Choice { visited, nth, count, stride, addresses },
+    )
 }
 
 fn stale_handle() -> impl Strategy<Value = StaleHandle> {

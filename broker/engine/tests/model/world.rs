@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cmq_engine::attributes::QueueId;
-use cmq_engine::browse::{BrowseBounds, Visited};
+use cmq_engine::browse::{MessageView, Visited};
 use cmq_engine::catalogue::{Change, Redrive, Rewind};
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::ledger::RemovalCause;
@@ -12,6 +12,7 @@ use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Delivery, Effects, Handled, Outcome};
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::{Counts, Shard};
+use cmq_engine::take::Fate;
 use cmq_engine::version::EngineVersion;
 
 use crate::model::reference::Model;
@@ -23,6 +24,8 @@ const EXPIRES_MAX: usize = 2_000;
 
 /// Longer than any retention, delay, lease or window of the workload.
 const OUTLIVES_ALL_MS: u64 = 10_000_000;
+/// The longest time for which the workload keeps trash.
+const OUTLIVES_TRASH_MS: u64 = 86_400_000;
 
 pub(crate) struct World {
     pub(crate) model: Model,
@@ -32,6 +35,8 @@ pub(crate) struct World {
     changes: Vec<Option<Change>>,
     /// What was sent before is out of the reach of rewinds.
     floors_ms: [u64; SLOTS],
+    /// What the latest take in each place had to choose from.
+    pub(crate) walked: [Vec<MessageView>; SLOTS],
     next_queue: u32,
     revision: u64,
     index: u64,
@@ -64,6 +69,7 @@ impl World {
             slots: [None; SLOTS],
             changes: vec![None; SLOTS],
             floors_ms: [0; SLOTS],
+            walked: Default::default(),
             next_queue: 0,
             revision: 0,
             index: 0,
@@ -87,15 +93,22 @@ impl World {
         let held_before = BTreeMap::from_iter(shard.queues().map(|queue| (queue, held(shard, queue))));
         let segment =
             if let Command::Remove { message } = &command { self.segment_of(message) } else { Vec::new() };
+        let present =
+            if let Command::Take { queue, .. } = &command { self.present_in(*queue) } else { Vec::new() };
         let (outcome, effects) = self.step(&step);
         let now = self.now_ms;
+        let departed = |world: &mut Self| Effects {
+            dead_bodies: [effects.dead_bodies.clone(), world.newly_expired()].concat(),
+            ..effects.clone()
+        };
         match &command {
             Command::Send { queue, messages } => {
                 self.model.send((*queue, None), messages, first_body, now, &outcome, &effects);
             }
             Command::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
                 let (room, how) = ((*max, *max_bytes), (*visibility_ms, *attempt));
-                self.model.receive(*queue, room, how, now, &outcome, &effects);
+                let departed = departed(self);
+                self.model.receive(*queue, room, how, now, &outcome, &departed);
             }
             Command::Delete { deliveries, .. }
                 if self.model.is_version_4
@@ -117,10 +130,21 @@ impl World {
                     Vec::from_iter(deliveries.iter().map(|(id, ms)| (self.model.acts_on(id, *stale), *ms)));
                 self.model.change_visibility(&changes, *stale, now, &outcome);
             }
-            Command::Expire => self.model.expire(now, &effects),
+            Command::Expire => {
+                let departed = departed(self);
+                self.model.expire(now, &departed);
+            }
+            Command::Take { queue, fate, messages } => {
+                self.model.take_chosen((queue.queue, *fate, messages), &present, now, &outcome, &effects);
+            }
+            Command::KeepTrash { seconds } => {
+                let verdict = if self.model.has_takes() { Handled::Done } else { Handled::Unsuited };
+                assert_eq!((&outcome, &effects), (&Outcome::Handled(verdict), &Effects::default()));
+                self.model.keep_trash(*seconds);
+            }
             Command::Remove { message } if !segment.is_empty() => {
                 assert_eq!(outcome, Outcome::Handled(Handled::Done));
-                self.model.drop_history(message.queue.queue, &segment);
+                self.model.drop_segment(message.queue.queue, &segment, now);
             }
             Command::Remove { message } => self.model.remove_one(message, now, &outcome, &effects),
             Command::Redrive { message, .. } => self.model.redrive_one(message, now, &outcome, &effects),
@@ -146,9 +170,12 @@ impl World {
                 self.take_catalogue(changes, *is_complete, &held_before);
             }
         }
+        let shard = &self.replica.shard;
         for queue in self.model.queues() {
-            self.model.check_counts(queue, self.replica.shard.counts(queue), now);
+            self.model.check_counts(queue, shard.counts(queue), now);
+            self.model.check_trash_sums(queue, shard.trash_lanes(shard.epoch(queue).expect("it is there")));
         }
+        assert_eq!(shard.trash_seconds(), self.model.trash_seconds());
         self.model.check_bodies(self.replica.shard.bodies());
         self.model.check_ledgers(&self.replica.shard);
         (outcome, effects)
@@ -172,10 +199,8 @@ impl World {
                 }
             }
         }
-        let in_flight = Visited { ready: false, in_flight: true, delayed: false, deleted: false };
-        let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: None };
         for slot in 0..SLOTS {
-            let seen = self.walk(slot, in_flight, bounds, |_| ());
+            let seen = self.walk_whole(slot, Visited { in_flight: true, ..Visited::NONE });
             self.model.renew_waits(self.queue(slot), &seen);
         }
     }
@@ -281,6 +306,12 @@ impl World {
             Op::RemoveOne { slot, nth } => self.remove_one(*slot, *nth),
             Op::ReturnOne { slot, nth, off } => self.return_one(*slot, *nth, *off),
             Op::OperateForged { slot, lane, sequence } => self.operate_forged(*slot, *lane, *sequence),
+            Op::Take { slot, choice, fate } => self.take_some(*slot, *choice, *fate),
+            Op::Move { slot, choice, to } => {
+                self.take_some(*slot, *choice, Fate::Move(to.map(|to| self.queue(to))));
+            }
+            Op::KeepTrash { seconds } => _ = self.apply(Command::KeepTrash { seconds: *seconds }),
+            Op::DropTrash { slot } => self.drop_trash(*slot),
             Op::Expire => _ = self.apply(Command::Expire),
             Op::Quiesce => self.quiesce(),
             Op::Wait { ms } => self.now_ms += ms,
@@ -372,7 +403,7 @@ impl World {
             Op::RaiseToPacking => _ = self.apply(raise(3)),
             Op::RaiseToLedgers => _ = self.apply(raise(4)),
             Op::RaiseToBoundedFloors => _ = self.apply(raise(5)),
-            Op::RaiseToRuns => _ = self.apply(raise(6)),
+            Op::RaiseToTakes => _ = self.apply(raise(6)),
             Op::DeleteUnleased { slot, nth } => self.delete_unleased(*slot, *nth),
             Op::DropHistory { slot } => self.drop_history(*slot),
             Op::Restore { age_ms } => self.restore(*age_ms),
@@ -418,8 +449,10 @@ impl World {
 
     /// Time passes until every message and every deduplication id is too old: nothing but the queues is left.
     pub(crate) fn outlive_everything(&mut self) {
-        self.now_ms += OUTLIVES_ALL_MS;
-        self.quiesce();
+        for time_ms in [OUTLIVES_ALL_MS, OUTLIVES_TRASH_MS] {
+            self.now_ms += time_ms;
+            self.quiesce();
+        }
         for queue in self.model.queues() {
             // A shard to which nothing happens does not know how late it is, and so how old this figure is.
             let late_work_s = self.replica.shard.counts(queue).and_then(|counts| counts.late_work_s);

@@ -2,6 +2,7 @@
 
 use cmq_engine::catalogue::{CatalogueCommand, TopicCommand};
 use cmq_engine::command::Command;
+use cmq_engine::take::Fate;
 use cmq_replication::log::entry::Commands;
 use serde_json::{Value, json};
 
@@ -23,9 +24,21 @@ fn of_shard(command: &Command) -> Value {
         Command::Remove { .. } => about("remove", 1),
         Command::Return { .. } => about("return", 1),
         Command::Redrive { .. } => about("redrive", 1),
+        Command::Take { fate, messages, .. } => about(name_of(*fate), messages.len()),
+        Command::KeepTrash { seconds } => json!({"command": "keepTrash", "seconds": seconds}),
         Command::Expire => json!({"command": "expire"}),
         Command::Catalogue { revision, .. } => json!({"command": "followCatalogue", "revision": revision}),
         Command::Raise(version) => json!({"command": "raiseEngine", "version": version.number}),
+    }
+}
+
+fn name_of(fate: Fate) -> &'static str {
+    match fate {
+        Fate::Discard => "discard",
+        Fate::Erase => "erase",
+        Fate::Move(_) => "move",
+        Fate::Finish | Fate::FinishIfReady => "finishMove",
+        Fate::MakeReady => "makeReady",
     }
 }
 
@@ -71,6 +84,7 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
 #[cfg(test)]
 mod tests {
     use cmq_engine::attributes::QueueId;
+    use cmq_engine::message::QueueEpoch;
 
     use super::*;
 
@@ -88,6 +102,15 @@ mod tests {
         assert_eq!(
             shown(&Commands::Shard(vec![receive]), &[]),
             [json!({"command": "receive", "queueId": 3, "messages": 10})]
+        );
+        let queue = QueueEpoch { queue: QueueId(3), epoch: 0 };
+        let take = Command::Take { queue, fate: Fate::Discard, messages: Vec::new() };
+        assert_eq!(
+            shown(&Commands::Shard(vec![take, Command::KeepTrash { seconds: 60 }]), &[]),
+            [
+                json!({"command": "discard", "queueId": 3, "messages": 0}),
+                json!({"command": "keepTrash", "seconds": 60})
+            ]
         );
     }
 }

@@ -8,7 +8,7 @@ use cmq_cluster::uuid::Uuids;
 use cmq_cluster::view;
 use cmq_cluster::walk::{BodyPart, SeenMessage};
 use cmq_engine::attributes::QueueId;
-use cmq_engine::browse::Seen;
+use cmq_engine::browse::{MessageState, MessageView, Seen};
 use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_replication::offline::GroupImage;
 use cmq_replication::runtime::browse::LookedUp;
@@ -16,7 +16,7 @@ use cmq_storage::offline::SideFileState;
 use cmq_storage::{StoreError, Tree};
 use serde_json::{Value, json};
 
-use super::volume::Volume;
+use super::volume::{Volume, is_in_trash_lane};
 use super::{commands, table};
 
 /// Formats, guards, groups, queues, and the hidden queues of topics and subscriptions.
@@ -89,7 +89,7 @@ fn name_of(volume: &Volume, id: QueueId) -> Option<String> {
     volume.catalogue().queues().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
 }
 
-/// The messages of one queue, as the admin API shows them.
+/// The messages of one queue, as the admin API shows them. Expired and discarded ones are only counted.
 pub(super) fn messages(
     volume: &Volume,
     name: &str,
@@ -105,11 +105,15 @@ pub(super) fn messages(
     let uuids =
         volume.catalogue().machine.catalogue().map(|catalogue| Uuids::with_key(catalogue.handle_key()));
     let (mut shown, mut all, mut unknown) = (Vec::new(), 0_u64, 0_u64);
+    let mut trashed = 0;
     for group in volume.shards() {
         let Some(shard) = group.shard() else { continue };
+        let lanes = shard.epoch(entry.id).map(|epoch| shard.trash_lanes(epoch)).unwrap_or_default();
+        trashed += lanes.expired + lanes.discarded;
         shard.survey(
             |key| group.chunk(&volume.image, key),
             |seen| match seen {
+                Seen::Message(MessageView { state: MessageState::Trashed { .. }, .. }) => {}
                 Seen::Message(message) if message.id.queue.queue == entry.id => {
                     all += 1;
                     if shown.len() >= limit {
@@ -130,14 +134,18 @@ pub(super) fn messages(
                     }
                     shown.push(line);
                 }
-                Seen::Unknown { chunk, sequences } if chunk.queue.queue == entry.id => {
+                Seen::Unknown { chunk, sequences }
+                    if chunk.queue.queue == entry.id && !is_in_trash_lane(group, &chunk) =>
+                {
                     unknown += sequences.len() as u64;
                 }
                 Seen::Message(_) | Seen::Unknown { .. } => {}
             },
         );
     }
-    Ok(json!({"queue": name, "messagesInAll": all, "unreadable": unknown, "messages": shown}))
+    Ok(
+        json!({"queue": name, "messagesInAll": all, "unreadable": unknown, "inTrash": trashed, "messages": shown}),
+    )
 }
 
 /// Entries of a group's log that are still there.

@@ -5,6 +5,10 @@ use std::path::Path;
 
 use cmq_base::output::Progress;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
+use cmq_engine::browse::{BrowseBounds, Place, Visited};
+use cmq_engine::chunk::{ChunkKey, Pages};
+use cmq_engine::limits::CHUNK_MESSAGES;
+use cmq_engine::shard::Shard;
 use cmq_peers as peers;
 use cmq_replication::offline::{Damage, GroupImage, shards};
 use cmq_replication::{GroupId, NodeId};
@@ -99,4 +103,15 @@ impl Volume {
     pub fn shards(&self) -> &[GroupImage] {
         &self.groups[1..]
     }
+}
+
+/// Whether a chunk of a live queue has expired or discarded messages: a walk through only those would read its lane.
+pub(crate) fn is_in_trash_lane(group: &GroupImage, chunk: &ChunkKey) -> bool {
+    let visited = Visited { expired: true, discarded: true, ..Visited::NONE };
+    let bounds = BrowseBounds { found_max: 1, looks_max: usize::MAX, pages_max: 1, lane: Some(chunk.lane) };
+    let from = Place { lane: chunk.lane, sequence: chunk.number * CHUNK_MESSAGES };
+    let pages = Pages::default();
+    let walk =
+        |shard: &Shard| shard.browse(chunk.queue.queue, None, from, visited, bounds, &pages, &mut |_| false);
+    group.shard().and_then(walk).is_some_and(|step| step.pages.contains(chunk))
 }

@@ -1,5 +1,7 @@
 //! Brings the messages that a shard knows in line with the bodies that can be read, and says what that costs.
 
+mod known;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_base::output::Progress;
@@ -7,13 +9,14 @@ use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, QueueS
 use cmq_engine::browse::{MessageState, MessageView, Seen};
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
-use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
+use cmq_engine::message::{LaneId, QueueEpoch};
 use cmq_replication::offline::{GroupImage, QUEUE_IDS_SKIPPED, manual_clock_ms};
 use cmq_storage::offline::Image;
 use cmq_storage::options::KEY_BYTES_MAX;
 use cmq_storage::{StoreError, Tree};
 
-use crate::inspect::volume::Volume;
+use crate::inspect::volume::{Volume, is_in_trash_lane};
+use known::Known;
 
 /// Lost messages that are named one by one; beyond, they are only counted.
 const NAMED_MAX: usize = 1_000;
@@ -64,9 +67,10 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
     // A queue that only a shard knew has brought its dead-letter rule.
     search.catalogue.mend();
     for (at, group) in (1..).zip(shards) {
+        let has_damaged_rows = image.may_lack_rows() || !group.damage_found.is_empty();
         group.look_for_chunks(image);
         let is_held = group.is_held_by(*node);
-        let is_damaged = image.may_lack_rows() || !group.damage_found.is_empty();
+        let is_damaged = has_damaged_rows || !group.damage_found.is_empty() && lacks_places(group, image);
         if is_held && (is_damaged || search.finds_damaged_trash(group) || search.finds_repeated_bodies(group))
         {
             search.give_up_trash(group);
@@ -100,46 +104,13 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
     Ok(losses)
 }
 
-/// The bodies that a shard names, packed and in order. Rows of different times may name one twice.
-#[derive(Default)]
-struct Known {
-    stored: Vec<u64>,
-    /// Those that a rewind could bring back.
-    deleted: Vec<u64>,
-}
-
-impl Known {
-    fn of(group: &GroupImage, image: &Image) -> Self {
-        let mut known = Self::default();
-        group.survey(image, |seen| {
-            let Seen::Message(message) = seen else { return };
-            let is_deleted = message.state == MessageState::Deleted;
-            if is_deleted { &mut known.deleted } else { &mut known.stored }.push(message.slot.body.packed());
-        });
-        known.stored.sort_unstable();
-        known.deleted.sort_unstable();
-        known
-    }
-
-    /// How many times a body is named that was named before.
-    fn repeated(self) -> usize {
-        let mut all = [self.stored, self.deleted].concat();
-        all.sort_unstable();
-        all.windows(2).filter(|pair| pair[0] == pair[1]).count()
-    }
-
-    fn is_deleted(&self, body: BodyRef) -> bool {
-        self.deleted.binary_search(&body.packed()).is_ok()
-    }
-
-    fn times_stored(&self, body: BodyRef) -> usize {
-        times(&self.stored, body)
-    }
-}
-
-fn times(sorted: &[u64], body: BodyRef) -> usize {
-    let first = sorted.partition_point(|other| *other < body.packed());
-    sorted[first..].iter().take_while(|other| **other == body.packed()).count()
+/// Whether a chunk outside the trash lanes cannot be read. Otherwise no body without a place may go back to a queue.
+fn lacks_places(group: &GroupImage, image: &Image) -> bool {
+    let mut lacks = false;
+    group.survey(image, |seen| {
+        lacks |= matches!(seen, Seen::Unknown { chunk, .. } if !is_in_trash_lane(group, &chunk));
+    });
+    lacks
 }
 
 struct Search<'a> {
@@ -208,7 +179,7 @@ impl Search<'_> {
         let mut overdue: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
         group.survey(self.image, |seen| {
             if let Seen::Message(MessageView { id, slot, state, .. }) = seen
-                && state != MessageState::Deleted
+                && !matches!(state, MessageState::Deleted | MessageState::Trashed { .. })
                 && !self.keeps(group, id.queue.queue, slot.sent_ms, now_ms)
                 && group.body(self.image, slot.body).is_ok()
             {
@@ -223,23 +194,13 @@ impl Search<'_> {
         let image = self.image;
         let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
         let mut unreadable: BTreeMap<QueueId, u64> = BTreeMap::new();
-        let (mut repeated, mut met) = (BTreeSet::new(), BTreeMap::<BodyRef, usize>::new());
-        // Two messages with one body would stop the broker when the first is deleted.
-        let mut is_outdated = |known: &Known, body, is_deleted| {
-            if is_deleted {
-                // Its whole segment goes with it, so the newest one stays, which is met last.
-                let times = times(&known.deleted, body);
-                return times > 1 && *met.entry(body).and_modify(|met| *met += 1).or_insert(1) < times;
-            }
-            image.is_deleted(Tree::Log, &group.prefix().body(body))
-                || known.is_deleted(body)
-                || known.times_stored(body) > 1 && !repeated.insert(body)
-        };
+        let (mut met, mut trashed) = (BTreeMap::new(), 0);
         group.survey(image, |seen| match seen {
             Seen::Message(message) => {
                 let (id, body) = (message.id, message.slot.body);
                 let is_deleted = message.state == MessageState::Deleted;
-                if !known.is_some_and(|known| is_outdated(known, body, is_deleted)) {
+                let is_freed = || !is_deleted && image.is_deleted(Tree::Log, &group.prefix().body(body));
+                if !known.is_some_and(|known| is_freed() || known.is_outdated(&message, &mut met)) {
                     let cause = match group.body(image, body) {
                         Ok(body) => return self.progress.add(body.len()),
                         Err(StoreError::Damaged { detail, .. }) => detail,
@@ -248,24 +209,42 @@ impl Search<'_> {
                     if self.losses.causes.len() < NAMED_MAX {
                         self.losses.causes.insert(cause);
                     }
-                    self.losses.messages += u64::from(!is_deleted);
-                    self.losses.deleted += u64::from(is_deleted);
-                    *unreadable.entry(id.queue.queue).or_default() += u64::from(!is_deleted);
-                    let what =
-                        if is_deleted { "what a rewind could bring back with message" } else { "message" };
-                    self.lose(|search| {
-                        let queue = search.name(id.queue.queue);
-                        format!("{what} {} of queue {queue}", group.message_id(body))
-                    });
+                    let what = match message.state {
+                        MessageState::Trashed { .. } => {
+                            trashed += 1;
+                            None
+                        }
+                        MessageState::Deleted => {
+                            self.losses.deleted += 1;
+                            Some("what a rewind could bring back with message")
+                        }
+                        _ => {
+                            self.losses.messages += 1;
+                            *unreadable.entry(id.queue.queue).or_default() += 1;
+                            Some("message")
+                        }
+                    };
+                    if let Some(what) = what {
+                        self.lose(|search| {
+                            let queue = search.name(id.queue.queue);
+                            format!("{what} {} of queue {queue}", group.message_id(body))
+                        });
+                    }
                 }
                 gone.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
             }
-            // Their bodies are strays now.
+            // Their bodies are strays now, unless only trash lanes have lost chunks.
             Seen::Unknown { chunk, sequences } => {
                 gone.entry((chunk.queue.queue, chunk.lane)).or_default().extend(sequences);
                 self.losses.chunks.push((at, chunk));
             }
         });
+        if trashed > 0 {
+            self.losses.saved.push(format!(
+                "{trashed} expired or discarded messages of group {} cannot be read; no undo brings them back",
+                group.id.0
+            ));
+        }
         if !gone.is_empty() {
             group.give_up(&gone);
             group.count_corrupted(&unreadable);
@@ -278,8 +257,7 @@ impl Search<'_> {
         known: &Known,
         now_ms: u64,
     ) -> Result<(), StoreError> {
-        let is_known = |body| known.times_stored(body) > 0 || known.is_deleted(body);
-        let (mut strays, unreadable) = group.strays(self.image, is_known, now_ms)?;
+        let (mut strays, unreadable) = group.strays(self.image, |body| known.has(body), now_ms)?;
         for body in unreadable {
             self.losses.messages += 1;
             self.lose(|_| {

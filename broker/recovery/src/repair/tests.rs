@@ -32,6 +32,7 @@ mod members;
 mod moved;
 mod orders;
 mod rows;
+mod trash;
 
 const PAGE: usize = 4096;
 const MESSAGES: usize = 600;

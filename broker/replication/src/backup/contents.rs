@@ -3,7 +3,6 @@
 use std::fmt;
 
 use cmq_engine::catalogue::{Catalogue, Role};
-use cmq_engine::codec::DecodeError;
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::Shard;
 use cmq_storage::Tree;
@@ -47,29 +46,15 @@ impl Contents {
                     if *tree == Tree::Log {
                         self.bodies += 1;
                     } else {
-                        self.trash.take_if(|shard| restore_if_trashed(shard, key, value).is_err());
+                        self.trash.take_if(|shard| {
+                            RowKey::decode(key).and_then(|key| shard.restore_only_trash(&key, value)).is_err()
+                        });
                     }
                 }
             }
             Block::Beginning(_) | Block::End { .. } => {}
         }
     }
-}
-
-/// The rows of live queues are left out, because they can take as much memory as the broker has.
-fn restore_if_trashed(shard: &mut Shard, key: &[u8], row: &[u8]) -> Result<(), DecodeError> {
-    let key = RowKey::decode(key)?;
-    let is_needed = match key {
-        RowKey::Machine => true,
-        RowKey::Queue(epoch) => {
-            let mut alone = Shard::default();
-            alone.restore(&key, row)?;
-            alone.trashed(epoch).is_some()
-        }
-        RowKey::Lane(epoch, _) | RowKey::Records(epoch, ..) => shard.trashed(epoch).is_some(),
-        RowKey::Deduplication(..) | RowKey::DeduplicationBlock(..) | RowKey::Chunk(_) => false,
-    };
-    if is_needed { shard.restore(&key, row) } else { Ok(()) }
 }
 
 impl fmt::Display for Contents {

@@ -24,12 +24,16 @@ const _: () = assert!(HOLD_MS_MAX < CALL_WITHIN_MS);
 /// Whether a command may end a message because its result or its copy is stored elsewhere. Dead letters and redrives stay on their shard.
 pub(crate) fn is_removal(command: &Command) -> bool {
     match command {
-        Command::Delete { .. } | Command::CompleteAndSend { .. } | Command::Remove { .. } => true,
+        Command::Delete { .. }
+        | Command::CompleteAndSend { .. }
+        | Command::Take { .. }
+        | Command::Remove { .. } => true,
         Command::Catalogue { .. }
         | Command::Send { .. }
         | Command::Receive { .. }
         | Command::ChangeVisibility { .. }
         | Command::Expire
+        | Command::KeepTrash { .. }
         | Command::Redrive { .. }
         | Command::Return { .. }
         | Command::Raise(_) => false,

@@ -60,7 +60,7 @@ impl<T: Token> Driver<T> {
 
     /// Does one step of a walk. None: the shard has no such queue, or no such message group.
     pub fn browse(&self, walk: &Walk, bounds: BrowseBounds, pages: &Pages) -> Option<Step> {
-        let Walk { shard, queue, from, visited, filter } = walk;
+        let Walk { shard, queue, epoch, from, visited, filter } = walk;
         let group = self.groups.get(usize::from(shard.0))?;
         let state = group.machine().shard()?;
         // The messages of a group are in its own lane, in the lanes that it shares, or in both.
@@ -71,7 +71,7 @@ impl<T: Token> Driver<T> {
         let lane = if filter.group.is_some() { Some(ahead.next().or(lanes.last().copied())?) } else { None };
         let bounds = BrowseBounds { lane, ..bounds };
         let mut browsed =
-            state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
+            state.browse(*queue, *epoch, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
         browsed.next = browsed.next.or(ahead.next().map(|lane| Place { lane, sequence: 0 }));
         let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
         let witnessed = (!group.raft().is_holder()).then(|| group.raft().applied().index);

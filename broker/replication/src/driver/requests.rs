@@ -81,6 +81,13 @@ impl<T: Token> Driver<T> {
                 let work = Work::Shard(command, vec![body]);
                 self.work(token, shard, work, Reply::Deleted(vec![Deleted::Unknown]));
             }
+            Request::Take { shard, queue, fate, messages } => {
+                let unknown = Reply::Taken(vec![Handled::Missing; messages.len()]);
+                self.command(token, shard, Command::Take { queue, fate, messages }, unknown);
+            }
+            Request::KeepTrash { shard, seconds } => {
+                self.command(token, shard, Command::KeepTrash { seconds }, Reply::Handled(Handled::Missing));
+            }
             Request::Remove { shard, message } => {
                 self.command(token, shard, Command::Remove { message }, Reply::Handled(Handled::Missing));
             }

@@ -7,7 +7,7 @@ use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
-use cmq_engine::outcome::{Effects, Outcome};
+use cmq_engine::outcome::{Effects, Handled, Outcome};
 use cmq_engine::row::RowKey;
 use cmq_storage::Tree;
 use raft::eraftpb::{self, EntryType};
@@ -313,6 +313,10 @@ impl<T: Token> Group<T> {
                     Outcome::Sent(bodies) => Reply::Sent(self.id, bodies),
                     Outcome::Deleted(verdicts) => Reply::Deleted(verdicts),
                     Outcome::VisibilityChanged(verdicts) => Reply::VisibilityChanged(verdicts),
+                    Outcome::Taken(verdicts) => Reply::Taken(verdicts),
+                    Outcome::Done if matches!(command, Command::KeepTrash { .. }) => {
+                        Reply::Handled(Handled::Done)
+                    }
                     Outcome::Handled(handled) => Reply::Handled(handled),
                     Outcome::Refused(refusal) => Reply::Refused(refusal),
                     Outcome::Done | Outcome::Received { .. } => Reply::Busy("unexpected outcome"),

@@ -168,7 +168,7 @@ impl Upgrade {
 ///
 /// # Errors
 /// With the program to use instead.
-pub(crate) fn check_engine(
+pub fn check_engine(
     group: GroupId,
     ruling: &EngineVersion,
     known: &RangeInclusive<u32>,

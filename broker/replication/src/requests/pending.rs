@@ -91,6 +91,9 @@ impl<T> Operation<T> {
                 }
                 Command::Delete { deliveries, .. } => deliveries.len() * OPERATION_BYTES,
                 Command::ChangeVisibility { deliveries, .. } => deliveries.len() * OPERATION_BYTES,
+                Command::Take { messages, .. } => {
+                    messages.iter().map(|it| OPERATION_BYTES + it.group.as_deref().map_or(0, str::len)).sum()
+                }
                 _ => bodies.iter().map(Bytes::len).sum(),
             };
         Self { caller, command, bodies, until_ms: None, cost }

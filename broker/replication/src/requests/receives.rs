@@ -222,6 +222,7 @@ impl<T: Token> Receives<T> {
             | Outcome::Sent(_)
             | Outcome::Deleted(_)
             | Outcome::VisibilityChanged(_)
+            | Outcome::Taken(_)
             | Outcome::Handled(_) => return Settled::Retry,
         };
         if next_bytes > 0 {

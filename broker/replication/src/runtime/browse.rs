@@ -1,7 +1,7 @@
 //! Looking at messages without taking them: steps of a walk on the driver's thread, and the rows that they need read beside
 //! it. Those rows, closed chunks and committed bodies, never change: beside the driver they are found as they are, or gone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -37,6 +37,10 @@ pub struct Filter {
     pub min_receives: u32,
     /// This message.
     pub body: Option<BodyRef>,
+    /// These messages.
+    pub bodies: Option<Arc<BTreeSet<BodyRef>>>,
+    /// Stored by this entry of the log, or an earlier one.
+    pub last_index: Option<u64>,
     /// Messages of this group, and those that share a lane with it. Only their heads tell them apart.
     pub group: Option<Arc<str>>,
 }
@@ -48,6 +52,8 @@ impl Filter {
             && self.sent_before_ms.is_none_or(|end_ms| view.slot.sent_ms < end_ms)
             && view.slot.receive_count >= self.min_receives
             && self.body.is_none_or(|body| view.slot.body == body)
+            && self.bodies.as_ref().is_none_or(|bodies| bodies.contains(&view.slot.body))
+            && self.last_index.is_none_or(|index| view.slot.body.index <= index)
     }
 }
 
@@ -58,6 +64,8 @@ pub struct Walk {
     pub shard: GroupId,
     /// The queue.
     pub queue: QueueId,
+    /// One of its epochs, live or in the trash. None: the live one.
+    pub epoch: Option<u32>,
     /// Where to begin, or to go on.
     pub from: Place,
     /// States.

@@ -344,7 +344,8 @@ impl NodeHandle {
 impl Request {
     fn queue(&self) -> Option<QueueId> {
         match self {
-            Self::Catalogue(_) | Self::Bodies(..) | Self::Refresh => None,
+            Self::Catalogue(_) | Self::KeepTrash { .. } | Self::Bodies(..) | Self::Refresh => None,
+            Self::Take { queue, .. } => Some(queue.queue),
             Self::Send { queue, .. }
             | Self::CompleteAndSend { queue, .. }
             | Self::Receive { receive: Receive { queue, .. }, .. }

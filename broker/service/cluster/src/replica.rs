@@ -5,6 +5,7 @@
 
 #![expect(clippy::disallowed_methods)]
 
+mod places;
 mod queues;
 mod space;
 mod trash;
@@ -12,6 +13,7 @@ mod trash;
 use std::collections::BTreeMap;
 
 use cmq_engine::catalogue::Catalogue;
+use cmq_engine::shard::Shard;
 use cmq_replication::driver::Driver;
 use cmq_replication::figures::{DriverFigures, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage};
 use cmq_replication::leadership::pulse::Pulse;
@@ -20,9 +22,10 @@ use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::{GroupId, NodeId};
 use tokio::sync::Semaphore;
 
+pub use places::Holdings;
 pub use queues::{BlockedGroups, QueueReading};
-pub(crate) use space::VolumeReading;
-pub use trash::TrashUsage;
+pub(crate) use space::{Space, VolumeReading};
+pub use trash::{LaneUsage, TrashUsage};
 
 /// Queues times shards in one query.
 const QUEUE_PARTS_PER_QUERY: usize = 16_384;
@@ -161,6 +164,29 @@ impl Replica {
     /// [`SURVEY_QUEUES`] queues of one shard.
     pub async fn survey(&self, from: SurveyCursor) -> Queried<SurveyPage> {
         self.node.query(move |driver| driver.survey(from)).await
+    }
+
+    /// Reads something of each shard, in order. `read` may visit each queue and each entry of the trash. A query takes
+    /// [`QUEUE_PARTS_PER_QUERY`] of these, or one shard.
+    async fn read_shards<R: Send + 'static>(
+        &self,
+        read: fn(&Shard, Option<&Catalogue>) -> R,
+    ) -> Queried<Vec<R>> {
+        let sizes = self.node.query(|driver| {
+            let entries =
+                driver.catalogue().map_or(0, |it| it.queues().size_hint().0 + it.trash().size_hint().0);
+            (driver.shard_machines().count(), entries)
+        });
+        let (shards, entries) = sizes.await?;
+        let (mut all, page_size) = (Vec::new(), QUEUE_PARTS_PER_QUERY.div_ceil(entries.max(1)));
+        for first in (0..shards).step_by(page_size) {
+            let page = self.node.query(move |driver| {
+                let page = driver.shard_machines().skip(first).take(page_size);
+                Vec::from_iter(page.map(|shard| read(shard, driver.catalogue())))
+            });
+            all.extend(page.await?);
+        }
+        Ok(all)
     }
 
     /// Reads something of each key, in order. `read` may visit each shard once.

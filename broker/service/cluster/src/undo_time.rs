@@ -1,14 +1,17 @@
-//! For how long purges and deletions can be undone.
+//! For how long purges, deletions, expiries and discards can be undone.
 //!
 //! A broker gives the catalogue its setting before it passes on a purge or a deletion, so the setting holds from its first call on. Each
-//! entry of the trash keeps the time that it was made with.
+//! entry of the trash keeps the time that it was made with. The shards, which keep what expires or is discarded, get the setting of the
+//! catalogue's leader.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cmq_engine::catalogue::TrashCommand;
-use cmq_replication::runtime::QueryError;
+use cmq_replication::Request;
+use cmq_replication::runtime::{NodeHandle, QueryError};
+use futures_util::future::join_all;
 
 use crate::replica::Replica;
 
@@ -42,5 +45,13 @@ impl UndoTime {
         let agrees = replica.trash_header().await?.map(|(in_force, _)| in_force == seconds);
         self.is_in_force.store(agrees == Some(true), Ordering::Relaxed);
         Ok((agrees == Some(false)).then_some(TrashCommand::KeepFor { seconds }))
+    }
+
+    /// Gives this setting to each shard that has another. One that does not take it still differs at the next call.
+    pub async fn tell_shards(&self, node: &NodeHandle, replica: &Replica) -> Result<(), QueryError> {
+        let Some(seconds) = self.seconds() else { return Ok(()) };
+        let shards = replica.shards_with_other_undo_time(seconds).await?;
+        join_all(shards.into_iter().map(|shard| node.request(Request::KeepTrash { shard, seconds }))).await;
+        Ok(())
     }
 }

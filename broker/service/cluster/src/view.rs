@@ -47,6 +47,7 @@ pub fn removals(removals: &Removals) -> impl Iterator<Item = RemovalCount> {
             RemovalCause::QueueDeleted => removals::RemovalCause::QueueDeleted,
             RemovalCause::Corrupted => removals::RemovalCause::Corrupted,
             RemovalCause::HistoryDropped => removals::RemovalCause::HistoryDropped,
+            RemovalCause::TrashDropped => removals::RemovalCause::TrashDropped,
         };
         let tally = removals.of(*cause);
         RemovalCount { cause: shown, messages: tally.messages, latest_ms: tally.latest_ms }
@@ -118,11 +119,15 @@ pub fn message(
     name_of: impl Fn(QueueId) -> Option<String>,
 ) -> admin::Message {
     let slot = seen.view.slot;
-    let (state, visible_again_ms, due_ms) = match seen.view.state {
-        MessageState::Ready => (admin::MessageState::Ready, None, None),
-        MessageState::InFlight { until_ms } => (admin::MessageState::InFlight, Some(until_ms), None),
-        MessageState::Delayed { due_ms } => (admin::MessageState::Delayed, None, Some(due_ms)),
-        MessageState::Deleted => (admin::MessageState::Deleted, None, None),
+    let (state, at_ms) = match seen.view.state {
+        MessageState::Ready => (admin::MessageState::Ready, None),
+        MessageState::InFlight { until_ms } => (admin::MessageState::InFlight, Some(until_ms)),
+        MessageState::Delayed { due_ms } => (admin::MessageState::Delayed, Some(due_ms)),
+        MessageState::Deleted => (admin::MessageState::Deleted, None),
+        MessageState::Trashed { cause: RemovalCause::Expired, at_ms, .. } => {
+            (admin::MessageState::Expired, Some(at_ms))
+        }
+        MessageState::Trashed { at_ms, .. } => (admin::MessageState::Discarded, Some(at_ms)),
     };
     let given_up = slot.dead_letter.map(|origin| {
         let reason = dead_letter_reason(origin.reason);
@@ -138,8 +143,9 @@ pub fn message(
         bytes: slot.bytes,
         receive_count: slot.receive_count,
         first_received_ms: (slot.receive_count > 0).then_some(slot.first_received_ms),
-        visible_again_ms,
-        due_ms,
+        visible_again_ms: at_ms.filter(|_| state == admin::MessageState::InFlight),
+        due_ms: at_ms.filter(|_| state == admin::MessageState::Delayed),
+        removed_ms: at_ms.filter(|_| matches!(seen.view.state, MessageState::Trashed { .. })),
         group: seen.view.group.map(Into::into),
         given_up,
         body: match seen.body {

@@ -2,20 +2,26 @@
 //!
 //! Several layers above walk over messages, so the walk is here. It checks no right, and leaves searching and decoding to a [`Sieve`].
 
-pub mod moves;
+mod horizon;
 mod newest;
 pub mod page;
 mod sieve;
 mod stored;
+mod take;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use cmq_engine::browse::{MessageState, MessageView, Visited};
+use cmq_engine::ledger::RemovalCause;
+use cmq_engine::message::LaneId;
 use cmq_replication::GroupId;
 use cmq_replication::runtime::browse::{BrowseError, LookedUp};
 
 use crate::reference::{Cursor, MessageRef};
 use crate::types::{MessageId, ServiceError};
 
-pub use moves::IfInFlight;
+pub use horizon::Horizon;
 pub use newest::SortKey;
 pub use page::Page;
 pub use sieve::{Findings, Sieve, Spent};
@@ -39,10 +45,6 @@ pub const SEARCHED_BYTES_MAX: usize = 64 << 20;
 /// Concurrent calls that scan messages. One more gets status 503.
 pub const WALKS_MAX: usize = 4;
 
-/// The error when a shard refuses to take one more message out of the middle of a backlog.
-pub const TOO_MANY_HOLES: ServiceError =
-    ServiceError::Busy("too many messages were removed from the middle of backlogs (receive or purge these)");
-
 /// How much of a body is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyPart {
@@ -57,9 +59,11 @@ pub enum BodyPart {
 /// Which messages are looked at, and how many.
 #[derive(Clone, Debug)]
 pub struct MessageQuery {
+    /// An epoch of the queue that is in the trash. None: the present one.
+    pub epoch: Option<u32>,
     /// States.
     pub visited: Visited,
-    /// 1 to [`PAGE_MESSAGES_MAX`].
+    /// 1 to [`PAGE_MESSAGES_MAX`] for a list, and up to [`TAKE_MESSAGES_MAX`](cmq_engine::limits::TAKE_MESSAGES_MAX) for a take.
     pub limit: usize,
     /// Where to go on; None: at the beginning.
     pub cursor: Option<Cursor>,
@@ -71,6 +75,12 @@ pub struct MessageQuery {
     pub min_receives: u32,
     /// This message.
     pub id: Option<MessageId>,
+    /// These messages.
+    pub ids: Option<Arc<BTreeSet<MessageId>>>,
+    /// Messages that were stored by then.
+    pub horizon: Option<Horizon>,
+    /// Also those beyond the horizon that name no sender, and so may be copies of an earlier publish.
+    pub finds_late_copies: bool,
     /// Messages of this group.
     pub group: Option<String>,
     /// How much of the bodies is wanted.
@@ -81,6 +91,7 @@ impl MessageQuery {
     /// Every message.
     pub fn all(limit: usize) -> Self {
         Self {
+            epoch: None,
             visited: Visited::STORED,
             limit,
             cursor: None,
@@ -88,6 +99,9 @@ impl MessageQuery {
             sent_before_ms: None,
             min_receives: 0,
             id: None,
+            ids: None,
+            horizon: None,
+            finds_late_copies: false,
             group: None,
             body: BodyPart::None,
         }
@@ -118,13 +132,20 @@ impl SeenMessage {
         }
     }
 
-    /// `ready`, `in_flight`, `delayed` or `deleted`.
+    /// In a FIFO queue, this stands for its group.
+    pub fn lane(&self) -> (GroupId, LaneId) {
+        (self.reference.shard, self.view.id.lane)
+    }
+
+    /// `ready`, `in_flight`, `delayed`, `deleted`, `expired` or `discarded`.
     pub fn state(&self) -> &'static str {
         match self.view.state {
             MessageState::Ready => "ready",
             MessageState::InFlight { .. } => "in_flight",
             MessageState::Delayed { .. } => "delayed",
             MessageState::Deleted => "deleted",
+            MessageState::Trashed { cause: RemovalCause::Expired, .. } => "expired",
+            MessageState::Trashed { .. } => "discarded",
         }
     }
 }
@@ -159,6 +180,14 @@ pub enum TriageError {
          take messages"
     )]
     CannotGo,
+    /// No message of the place can go there. The text says what to do instead.
+    #[error("{0}")]
+    NoWay(&'static str),
+    /// The engine version in force cannot do it.
+    #[error(
+        "this needs engine version 6, which begins by itself after the upgrade; to begin it now, run `cmq upgrade finish`"
+    )]
+    UpgradeUnfinished,
     /// The one before is not over.
     #[error("a redrive of this queue is running: wait for its end, or stop it")]
     RedriveRunning,

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use cmq_cluster::room::Member;
 use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
@@ -81,7 +82,10 @@ impl Monitor<'_> {
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
         let (topics, delivery) = self.core.topics.topic_figures(hidden, queues_max, &mut owners);
+        let room = self.core.cluster.room.latest();
+        let volume = room.members().iter().find(|member| member.node() == node.id());
         let mut figures = NodeFigures {
+            trash_bytes: volume.map_or(0, Member::trash_bytes),
             queues,
             topics,
             delivery,

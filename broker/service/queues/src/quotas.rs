@@ -83,6 +83,13 @@ impl QueueCore {
         ledger.take_rate(namespace, count, self.cluster.directory.wanted(), Instant::now())
     }
 
+    /// How many messages the broker itself may send to a queue at once, so that producers keep room: half of what this broker admits
+    /// for its namespace in a second, and at least one. None: there is no such quota.
+    pub fn bulk_messages_max(&self, target: &QueueEntry) -> Option<usize> {
+        let rate = self.quotas.ledger()?.policy().limits(target.namespace()?).sends_per_second?;
+        Some((rate.get() as usize / (2 * self.cluster.directory.wanted()).max(1)).max(1))
+    }
+
     /// As [`QueueCore::admit_messages`], without the rate.
     pub(crate) fn check_backlog_quota(&self, target: &QueueEntry) -> Result<(), QuotaExceeded> {
         target.namespace().map_or(Ok(()), |namespace| self.quotas.check_backlog(namespace))

@@ -5,8 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_cluster::walk::{BodyPart, MessageQuery, StoredMessage};
+use cmq_cluster::walk::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, StoredMessage};
 use cmq_engine::shard::Counts;
+use cmq_engine::take::Fate;
 use tokio::task::coop::consume_budget;
 
 use crate::bounds::{Allowance, Usage};
@@ -77,7 +78,7 @@ impl CopySender {
                 && let Some(parked) = subscription.parked_queue()
                 && let Ok((page, _)) = self.core.cluster.stored_messages(parked, MessageQuery::all(1)).await
             {
-                _ = self.core.cluster.discard_all(&page).await;
+                _ = self.core.cluster.take(&StoredMessage::seen(&page), Fate::Discard).await;
             }
         }
     }
@@ -98,7 +99,7 @@ impl CopySender {
                 cursor,
                 sent_before_ms: Some(overflow.stored_before_ms),
                 body: BodyPart::Whole,
-                ..MessageQuery::all(usize::try_from(overflow.at_most).unwrap_or(usize::MAX))
+                ..MessageQuery::all(overflow.at_most.min(PAGE_MESSAGES_MAX as u64) as usize)
             };
             let (page, next) =
                 self.core.cluster.stored_messages(&subscription.entry, query.clone()).await.ok()?;

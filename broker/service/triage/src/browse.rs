@@ -6,9 +6,10 @@ use cmq_cluster::types::ServiceError;
 use cmq_cluster::uuid::Uuids;
 use cmq_cluster::view;
 use cmq_cluster::walk::{BodyPart, Findings, MessageQuery, SeenMessage, SortKey, StoredMessage, TriageError};
-use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_engine::head::MessageHead;
-use cmq_topics::{Subscription, address};
+use cmq_replication::runtime::browse::LookedUp;
+use cmq_topics::{Publication, Subscription, address};
 
 use crate::{Cursor, MessageName, MessageRef, Selection, Triage};
 
@@ -43,15 +44,19 @@ impl Triage<'_> {
         selection: impl Into<Selection>,
         order: MessageOrder,
     ) -> Result<MessageList, TriageError> {
-        let (uuids, mut page) = (self.cluster().uuids()?, self.begin_page(selection.into())?);
+        let mut selection: Selection = selection.into();
+        let (part, has_records) = (selection.query.body, matches!(entry.role, Role::Topic(_)));
+        if has_records && part != BodyPart::None {
+            selection.query.body = BodyPart::Whole;
+        }
+        let (uuids, mut page) = (self.cluster().uuids()?, self.begin_page(entry, selection)?);
         let query = &page.query().clone();
         let (cursor, partial) = match order {
             MessageOrder::Stored => {
                 (self.core.cluster.fill(entry, &mut page).await?.map(|cursor| cursor.encode()), false)
             }
             MessageOrder::Newest(below) => {
-                let (cursor, partial) =
-                    self.core.cluster.fill_newest(entry.id, query, below, &mut page).await?;
+                let (cursor, partial) = self.core.cluster.fill_newest(entry, query, below, &mut page).await?;
                 (cursor.map(SortKey::encode), partial)
             }
         };
@@ -67,7 +72,19 @@ impl Triage<'_> {
             total =
                 Some(states.into_iter().filter_map(|(is_visited, count)| is_visited.then_some(count)).sum());
         }
-        let messages = page.messages.into_iter().map(|message| self.show(message, query.body, &uuids));
+        let messages = page.messages.into_iter().map(|mut message| {
+            if has_records {
+                unwrap_record(&mut message.0, part);
+            }
+            let mut listed = self.show(message, part, &uuids);
+            if entry.role != Role::Queue && entry.parks_for().is_none() {
+                // These hidden queues keep what the broker needs, such as the publish id, in the two fields.
+                let metadata = &mut listed.message.metadata;
+                (metadata.deduplication_id, metadata.sender) = (None, None);
+                metadata.tags.retain(|tag| !tag.starts_with(address::ARN_TAG));
+            }
+            listed
+        });
         Ok(MessageList {
             messages: messages.collect(),
             cursor,
@@ -103,7 +120,7 @@ impl Triage<'_> {
         self.cluster().catch_up().await?;
         let (entry, wanted) = (self.queues().find(queue).await?, self.locate(queue, name).await?);
         selection.query.cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
-        let mut page = self.begin_page(selection)?;
+        let mut page = self.begin_page(&entry, selection)?;
         match self.core.cluster.fill(&entry, &mut page).await {
             Ok(_) | Err(TriageError::CursorOutdated) => {}
             Err(error) => return Err(error),
@@ -173,13 +190,17 @@ impl Triage<'_> {
         order: MessageOrder,
     ) -> Result<MessageList, TriageError> {
         self.cluster().catch_up().await?;
-        let mut page = self.browse_entry(&subscription.entry, selection, order).await?;
-        for ListedMessage { message, .. } in &mut page.messages {
-            // An outbox keeps the publish id and the kind of a message in these two fields.
-            (message.metadata.deduplication_id, message.metadata.sender) = (None, None);
-            message.metadata.tags.retain(|tag| !tag.starts_with(address::ARN_TAG));
+        self.browse_entry(&subscription.entry, selection, order).await
+    }
+}
+
+/// Shows a part of the body that was published, instead of the whole record of a FIFO topic.
+fn unwrap_record(message: &mut StoredMessage, part: BodyPart) {
+    if let Some(Publication { mut body, .. }) = message.body().as_ref().and_then(Publication::of_record) {
+        if let BodyPart::Prefix(bytes) = part {
+            body.truncate(bytes);
         }
-        Ok(page)
+        message.seen.body = Some(LookedUp::Found(body));
     }
 }
 

@@ -1,24 +1,21 @@
-//! Dead letters by source and cause, and the redrive of chosen ones.
+//! Dead letters by source and cause.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cmq_admin::topics::{CopiesDone, CopyOrigin};
+use cmq_admin::topics::CopyOrigin;
 use cmq_admin::triage::{DeadLetterGroup, DeadLetterGroups};
-use cmq_cluster::trail::Object;
 use cmq_cluster::types::{ServiceError, stored};
 use cmq_cluster::view;
 use cmq_cluster::walk::page::batches;
-use cmq_cluster::walk::{BodyPart, SEARCHED_BYTES_MAX, SeenMessage, StoredMessage, TriageError};
-use cmq_engine::attributes::{QueueId, QueueKind};
+use cmq_cluster::walk::{SEARCHED_BYTES_MAX, SeenMessage, StoredMessage, TriageError};
 use cmq_engine::browse::{MessageView, Place, Visited};
 use cmq_engine::catalogue::QueueEntry;
+use cmq_replication::GroupId;
 use cmq_replication::runtime::browse::{Filter, LookedUp, STEP_LOOKS_MAX, Walk};
-use cmq_replication::{GroupId, Request};
-use futures_util::future::join_all;
 
-use crate::{MessageRef, Selection, Triage, TriageCore};
+use crate::Triage;
 
 /// Messages and lanes that are counted for the groups of one queue.
 ///
@@ -27,8 +24,6 @@ pub const GROUPED_LOOKS_MAX: usize = 262_144;
 
 /// By source and cause.
 type Groups = BTreeMap<(Option<String>, String), DeadLetterGroup>;
-/// A message, and the queue that it goes to.
-type Move = (StoredMessage, QueueId);
 
 impl Triage<'_> {
     /// The messages of a queue, by source and cause.
@@ -60,6 +55,7 @@ impl Triage<'_> {
                 let walk = Walk {
                     shard,
                     queue: queue.id,
+                    epoch: None,
                     from,
                     visited: Visited::STORED,
                     filter: Filter::default(),
@@ -117,53 +113,6 @@ impl Triage<'_> {
         }
     }
 
-    /// Moves one page of chosen messages to `to`, or each to the queue or subscription that gave it up.
-    ///
-    /// # Errors
-    /// A queue missing, a `to` that can take none of them, or as [`Triage::redrive_parked`].
-    pub async fn redrive_selected(
-        self,
-        queue: &str,
-        to: Option<&str>,
-        selection: Selection,
-    ) -> Result<CopiesDone, TriageError> {
-        self.cluster().catch_up().await?;
-        let queue = self.queues().find(queue).await?;
-        let target = match to {
-            Some(to) => Some(redrive_target(&queue, &*self.queues().find(to).await?)?),
-            None => None,
-        };
-        let (page, mut progress) = self.ready_page(&queue, selection, BodyPart::Whole, |_| true).await?;
-        let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        let (mut copies, mut moves) = (Vec::new(), Vec::new());
-        for message in page {
-            let source = message.seen.view.slot.dead_letter.map(|moved| moved.source);
-            let to = target.or(source).filter(|to| !is_fifo || source == Some(*to));
-            // The source may belong to another team by now.
-            if let Some((to, name)) = to.and_then(|to| Some((to, self.queues().name_of(to)?))) {
-                self.caller.add_to_trail(Object::Queue(&name));
-                moves.push((message, to));
-            } else if target.is_none() && message.copy_origin().is_some() {
-                copies.push(message);
-            } else {
-                progress.kept += 1;
-            }
-        }
-        let runs = Vec::from_iter(moves.chunk_by(|one, next| is_fifo && one.0.lane() == next.0.lane()));
-        let runs = Vec::from_iter(runs.into_iter().map(|run| self.core.redrive_in_order(&queue.name, run)));
-        for outcome in join_all(runs).await {
-            let (done, kept) = outcome?;
-            progress.done += done;
-            progress.kept += kept.len() as u64;
-            if let Some((first, _)) = kept.first().filter(|_| is_fifo) {
-                first.skip_group(&mut progress);
-            }
-        }
-        self.redrive_page(&queue, None, copies, progress).await
-    }
-}
-
-impl Triage<'_> {
     /// A source that the caller does not see is None, as is a deleted one.
     pub(crate) fn source_and_cause(
         self,
@@ -204,45 +153,12 @@ impl Triage<'_> {
                 .map(|it| it.takes_redrive(queue)),
             (None, None) => None,
         };
-        match (is_open, queue.attributes.kind) {
-            (Some(true), _) => None,
-            (Some(false), _) => {
-                Some("Their source takes no messages now: it is being deleted, or is not ready.")
-            }
-            (None, QueueKind::Standard) => Some("They have no source to go back to. Name a queue for them."),
-            (None, _) => Some("They have no source to go back to. Export them, and load them into a queue."),
+        match is_open {
+            Some(true) => None,
+            Some(false) => Some("Their source takes no messages now: it is being deleted, or is not ready."),
+            None => Some("They have no source to go back to. Name a queue for them."),
         }
     }
-}
-
-impl TriageCore {
-    /// Returns how many went, and those that stay. Each waits for the one before, so that none overtakes one that failed.
-    async fn redrive_in_order<'a>(
-        &self,
-        queue: &str,
-        run: &'a [Move],
-    ) -> Result<(u64, &'a [Move]), TriageError> {
-        let mut done = 0;
-        for (at, (StoredMessage { seen, .. }, to)) in run.iter().enumerate() {
-            let MessageRef { shard, delivery: message } = seen.reference;
-            match self.operate(queue, Request::Redrive { shard, message, target: Some(*to) }, |_| ()).await {
-                Ok(()) => done += 1,
-                Err(TriageError::WrongState) => return Ok((done, &run[at..])),
-                Err(TriageError::MessageMissing) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok((done, &[]))
-    }
-}
-
-/// Refuses a queue to which the engine would move nothing. FIFO messages go only to their source.
-fn redrive_target(from: &QueueEntry, to: &QueueEntry) -> Result<QueueId, TriageError> {
-    let suits = match from.attributes.kind {
-        QueueKind::Standard => to.attributes.kind == QueueKind::Standard,
-        _ => to.attributes.dead_letter.is_some_and(|policy| policy.queue == from.id),
-    };
-    (suits && to.id != from.id && !to.attributes.closed).then_some(to.id).ok_or(TriageError::CannotGo)
 }
 
 fn explain(cause: &str) -> &'static str {

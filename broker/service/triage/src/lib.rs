@@ -1,4 +1,4 @@
-//! What an operator looks at without consuming it, and does to single messages.
+//! What an operator looks at without consuming it, and does to single messages or to a selection.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,6 +15,7 @@ mod browse;
 mod dead_letters;
 mod overview;
 mod parked;
+mod places;
 pub mod redrive;
 mod replace;
 mod sieve;
@@ -25,6 +26,7 @@ pub use blocked::is_stuck;
 pub use browse::{MessageOrder, MessagePage};
 pub use dead_letters::GROUPED_LOOKS_MAX;
 pub use overview::{PAGE_QUEUES_MAX, QueueDetails, QueueOverview};
+pub use places::{Action, PlaceFilter, PlaceId};
 pub use redrive::{Redriven, watch_redrives};
 pub use sieve::Selection;
 pub use single::MessageName;

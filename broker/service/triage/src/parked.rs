@@ -1,21 +1,24 @@
-//! What an operator does with copies that were given up: list them, send them to their subscriber again, or purge them.
+//! What an operator does with copies that were given up: list them, and send them to their subscriber again.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cmq_admin::MessageList;
-use cmq_admin::topics::{CopiesDone, CopyOrigin};
+use cmq_admin::places::Stepped;
+use cmq_admin::topics::CopyOrigin;
 use cmq_cluster::types::ServiceError;
-use cmq_cluster::walk::{BodyPart, SeenMessage, StoredMessage, TriageError};
-use cmq_engine::attributes::QueueKind;
-use cmq_engine::browse::MessageState;
+use cmq_cluster::walk::{SeenMessage, StoredMessage, TriageError};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_topics::copy::{MessageCopy, Source};
 use cmq_topics::deliver::retryable;
 use cmq_topics::{Subscription, Target};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use crate::places::{DAMAGED, keep};
 use crate::{MessageOrder, Selection, Triage, TriageCore};
+
+const NO_SUBSCRIPTION: &str =
+    "Its subscription is deleted, or is not active. Subscribe again, or name a queue for it.";
 
 impl Triage<'_> {
     /// As [`Triage::list_messages`], for the parked copies of a subscription.
@@ -33,71 +36,20 @@ impl Triage<'_> {
         self.browse_entry(parked, selection, order).await
     }
 
-    /// Moves one page of parked copies back to the outbox, in the current format of the subscription. Their retries begin anew.
-    ///
-    /// # Errors
-    /// A cursor that does not fit, or the broker cannot take the call now. A copy may then be both sent and still parked.
-    pub async fn redrive_parked(
-        self,
-        subscription: &Subscription,
-        selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, TriageError> {
-        self.cluster().catch_up().await?;
-        let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, progress) = self.ready_page(parked, selection.into(), BodyPart::Whole, |_| true).await?;
-        self.redrive_page(parked, Some(subscription), page, progress).await
-    }
-
-    /// Moves the dead letters on one page of a queue back to their subscriptions, or `only` those of one. Other messages stay.
-    ///
-    /// # Errors
-    /// Queue missing, or as [`Triage::redrive_parked`].
-    pub async fn redrive_dead_copies(
-        self,
-        queue: &str,
-        only: Option<&Subscription>,
-        selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, TriageError> {
-        self.cluster().catch_up().await?;
-        let queue = self.queues().find(queue).await?;
-        let is_wanted = |it: &StoredMessage| {
-            it.origin().is_some_and(|origin| only.is_none_or(|only| only.gave_up(&origin)))
-        };
-        let (page, progress) = self.ready_page(&queue, selection.into(), BodyPart::Whole, is_wanted).await?;
-        self.redrive_page(&queue, only, page, progress).await
-    }
-
-    /// Deletes one page of parked copies.
-    ///
-    /// # Errors
-    /// A cursor that does not fit, or the broker cannot take the call now.
-    pub async fn purge_parked(
-        self,
-        subscription: &Subscription,
-        selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, TriageError> {
-        self.cluster().catch_up().await?;
-        let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, mut progress) =
-            self.ready_page(parked, selection.into(), BodyPart::None, |_| true).await?;
-        progress.done = self.core.cluster.discard_all(&page).await? as u64;
-        Ok(progress)
-    }
-
     /// Returns the given-up copies in a page of `queue` to their outboxes, or just those of `only`, and adds them to `progress`.
     pub async fn redrive_page(
         self,
         queue: &QueueEntry,
         only: Option<&Subscription>,
         page: Vec<StoredMessage>,
-        mut progress: CopiesDone,
-    ) -> Result<CopiesDone, TriageError> {
+        mut progress: Stepped,
+    ) -> Result<Stepped, TriageError> {
         let mut by_origin: BTreeMap<_, (Vec<MessageCopy>, Vec<StoredMessage>)> = BTreeMap::new();
         for message in page {
             let Some((copy, origin)) =
                 message.body().and_then(|body| MessageCopy::from_given_up(&message.head, body))
             else {
-                progress.kept += u64::from(queue.parks_for().is_some());
+                keep(&mut progress, 1, DAMAGED);
                 continue;
             };
             if only.is_none_or(|only| only.gave_up(&origin)) {
@@ -110,7 +62,7 @@ impl Triage<'_> {
         for ((topic, name), (copies, messages)) in by_origin {
             let found = self.topics().visible_subscription(&topic, &name);
             let Some(subscription) = found.filter(|one| one.takes_redrive(queue)) else {
-                progress.kept += copies.len() as u64;
+                keep(&mut progress, copies.len(), NO_SUBSCRIPTION);
                 continue;
             };
             let render = |(copy, message): (MessageCopy, &StoredMessage)| {
@@ -176,44 +128,6 @@ impl Triage<'_> {
         let subscription = self.topics().visible_subscription(&origin.topic, &origin.subscription)?;
         let copy = self.core.topics.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms);
         self.core.target_obstacle(&subscription, &copy)
-    }
-
-    /// The ready messages of one page, and where the next page begins. A FIFO group stays from its first wanted message that is not ready.
-    pub async fn ready_page(
-        self,
-        queue: &QueueEntry,
-        mut selection: Selection,
-        body: BodyPart,
-        is_wanted: impl Fn(&StoredMessage) -> bool,
-    ) -> Result<(Vec<StoredMessage>, CopiesDone), TriageError> {
-        let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
-        progress.sent_before_ms = query
-            .sent_before_ms
-            .unwrap_or(u64::MAX)
-            .min(self.core.cluster.replica.newest_stamp_ms().await.map_err(ServiceError::from)? + 1);
-        let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
-        (query.visited.in_flight, query.body, query.sent_before_ms) =
-            (keeps_order, body, Some(progress.sent_before_ms));
-        let mut filled = self.begin_page(selection)?;
-        let cursor = self.core.cluster.fill(queue, &mut filled).await?;
-        let mut page = filled.into_messages();
-        progress.cursor = cursor.map(|cursor| cursor.encode());
-        page.retain(is_wanted);
-        let mut held = None;
-        page.retain(|message| {
-            let is_hidden = matches!(
-                message.seen.view.state,
-                MessageState::InFlight { .. } | MessageState::Delayed { .. }
-            );
-            if is_hidden && keeps_order {
-                held = Some(message.lane());
-                message.skip_group(&mut progress);
-            }
-            let stays = is_hidden || held == Some(message.lane());
-            progress.kept += u64::from(stays);
-            !stays
-        });
-        Ok((page, progress))
     }
 }
 

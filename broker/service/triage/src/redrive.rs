@@ -2,16 +2,12 @@
 
 pub mod revocation;
 
-use std::sync::Arc;
-
-use cmq_cluster::reference::MessageRef;
 use cmq_cluster::types::ServiceError;
-use cmq_cluster::walk::{BodyPart, MessageQuery, TriageError};
+use cmq_cluster::walk::TriageError;
 use cmq_engine::catalogue::{CatalogueCommand, PastRedrive, QueueEntry, Redrive};
 use cmq_engine::shard::RedriveProgress;
-use cmq_replication::Request;
 
-use crate::{Cursor, MessageName, Triage};
+use crate::Triage;
 
 pub use revocation::watch_redrives;
 
@@ -137,69 +133,6 @@ impl Triage<'_> {
             )
         });
         Ok([latest].into_iter().filter(|latest| latest.started_ms.is_some()).chain(past).collect())
-    }
-
-    /// Sends one message to `to`, or to the queue or subscription that gave it up.
-    ///
-    /// # Errors
-    /// A queue or the message missing, a message that is not ready or cannot go there, or the broker cannot take the call now.
-    pub async fn redrive_message(
-        self,
-        queue: &str,
-        name: MessageName,
-        to: Option<&str>,
-    ) -> Result<MessageRef, TriageError> {
-        let target: Option<Arc<QueueEntry>> = match to {
-            Some(to) => Some(self.queues().find(to).await?),
-            None => None,
-        };
-        let found = self.locate(queue, name).await?;
-        if target.is_none() {
-            self.caller.add_sources_to_trail(found.delivery.queue.queue);
-            self.check_source_in_scope(queue, found).await?;
-        }
-        let target = target.map(|entry| entry.id);
-        let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
-        let to = to.map(str::to_owned);
-        let log = move |queue: &str| {
-            tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
-        };
-        match self.core.operate(queue, request, log).await {
-            Err(TriageError::WrongState) if target.is_none() => {
-                self.redrive_to_subscription(queue, found).await
-            }
-            Err(TriageError::WrongState) => Err(TriageError::CannotGo),
-            other => other.map(|()| found),
-        }
-    }
-
-    /// The queue that gave a dead letter up may belong to another team by now.
-    async fn check_source_in_scope(self, queue: &str, found: MessageRef) -> Result<(), TriageError> {
-        if self.caller.directory.scope().is_none() {
-            return Ok(());
-        }
-        let listed = self.listed_message(queue, MessageName::Reference(found), BodyPart::None).await?;
-        if listed.message.given_up.is_some_and(|given_up| given_up.by.is_none()) {
-            Err(TriageError::CannotGo)
-        } else {
-            Ok(())
-        }
-    }
-
-    async fn redrive_to_subscription(
-        self,
-        queue: &str,
-        found: MessageRef,
-    ) -> Result<MessageRef, TriageError> {
-        let from_here = MessageQuery {
-            cursor: Some(Cursor { shard: found.shard, place: found.delivery }),
-            ..MessageQuery::all(1)
-        };
-        let seen = self.messages(queue, from_here.clone()).await?.messages.pop();
-        let id = seen.filter(|seen| seen.reference == found).ok_or(TriageError::CannotGo)?.id;
-        let progress =
-            self.redrive_dead_copies(queue, None, MessageQuery { id: Some(id), ..from_here }).await?;
-        if progress.done > 0 { Ok(found) } else { Err(TriageError::CannotGo) }
     }
 
     /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.

@@ -1,5 +1,6 @@
 //! Replaces a message by an edited one. The edit is durable before the original is deleted, so a failure leaves both, never neither.
 
+use std::slice;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,13 +9,13 @@ use cmq_cluster::origin::take_origin;
 use cmq_cluster::recording::{Kind, Record};
 use cmq_cluster::run_to_end;
 use cmq_cluster::types::{Outgoing, ServiceError};
-use cmq_cluster::walk::moves::IfInFlight;
 use cmq_cluster::walk::{BodyPart, MessageQuery, SeenMessage, StoredMessage, TriageError};
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{Attribute, MessageHead};
 use cmq_engine::outcome::Handled;
+use cmq_engine::take::Fate;
 use cmq_queues::send;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
@@ -137,10 +138,10 @@ impl Triage<'_> {
 impl TriageCore {
     /// Returns a warning unless it deleted the message. One in flight stays: deleting it would unlock its group while a consumer works.
     async fn delete_original(&self, original: &SeenMessage) -> Option<String> {
-        match self.cluster.finish_move(original, IfInFlight::Keep).await {
-            Ok(Handled::Done) => None,
-            Ok(Handled::Missing) => Some(ORIGINAL_GONE.into()),
-            Ok(Handled::Unsuited) => Some(ORIGINAL_RECEIVED.into()),
+        match self.cluster.take(slice::from_ref(original), Fate::FinishIfReady).await.as_deref() {
+            Ok([Handled::Done]) => None,
+            Ok([Handled::Unsuited]) => Some(ORIGINAL_RECEIVED.into()),
+            Ok(_) => Some(ORIGINAL_GONE.into()),
             Err(error) => Some(format!("The original may still be there ({error}). Delete it.")),
         }
     }

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use cmq_cluster::Caller;
-use cmq_cluster::origin::take_origin;
+use cmq_cluster::origin::Stored;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::walk::{BodyPart, Findings, MessageQuery, Page, Sieve, Spent};
 use cmq_engine::browse::MessageView;
+use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_engine::head::{AttributeValue, MessageHead};
 use cmq_search::{Decoder, Matcher};
+use cmq_topics::{Publication, address};
 
 use crate::{Triage, TriageCore};
 
@@ -57,12 +60,18 @@ impl Selection {
 }
 
 impl<'a> Triage<'a> {
-    /// An empty page for a selection.
-    pub(crate) fn begin_page(self, selection: Selection) -> Result<Page<'a>, ServiceError> {
+    /// An empty page for a selection from a queue.
+    pub(crate) fn begin_page(
+        self,
+        queue: &QueueEntry,
+        selection: Selection,
+    ) -> Result<Page<'a>, ServiceError> {
         let Selection { search, contains, attribute, .. } = &selection;
         let matcher = Matcher::new(search.as_deref(), contains.as_deref(), attribute.as_deref());
         let query = selection.query.clone();
-        let search = Search { core: self.core.clone(), caller: self.caller.clone(), selection, matcher };
+        let has_records = matches!(queue.role, Role::Topic(_));
+        let search =
+            Search { core: self.core.clone(), caller: self.caller.clone(), selection, matcher, has_records };
         self.core.cluster.begin_page(query, Some(Box::new(search)))
     }
 }
@@ -74,6 +83,8 @@ struct Search {
     caller: Caller,
     selection: Selection,
     matcher: Matcher,
+    /// Whether the queue is that of a FIFO topic, whose bodies wrap what was published.
+    has_records: bool,
 }
 
 impl Sieve for Search {
@@ -98,7 +109,11 @@ impl Sieve for Search {
         let require = |wanted: &Option<String>, holds: &dyn Fn(&str) -> bool| {
             wanted.as_deref().is_none_or(holds).then_some(())
         };
-        let origin = take_origin(&mut head);
+        let origin = Stored::take(&mut head).map(|stored| {
+            head.tags = stored.tags;
+            stored.origin
+        });
+        head.tags.retain(|tag| !tag.starts_with(address::ARN_TAG));
         if source.is_some() || cause.is_some() {
             let triage = Triage::new(&self.core, &self.caller);
             let (found_source, found_cause) = triage.source_and_cause(view, origin.as_ref());
@@ -109,6 +124,14 @@ impl Sieve for Search {
             require(cause, &|cause| cause == found_cause)?;
         }
         let Some(body) = body else { return (!self.selection.filters_by_content()).then(Findings::default) };
+        let published =
+            self.has_records.then(|| Publication::of_record(&Bytes::copy_from_slice(body))).flatten();
+        let published = published.map(|Publication { body, subject, attributes, .. }| {
+            head.attributes = attributes;
+            head.tags.extend(subject);
+            body
+        });
+        let body = published.as_deref().unwrap_or(body);
         let verdict = self.matcher.examine(body, &head);
         spent.searched_bytes += verdict.decoded_bytes;
         spent.partly_searched += usize::from(verdict.is_partial);

@@ -1,13 +1,14 @@
 //! What an operator does to one message.
 
 use cmq_cluster::reference::MessageRef;
-use cmq_cluster::types::{MessageId, ServiceError};
-use cmq_cluster::walk::{MessageQuery, TOO_MANY_HOLES, TriageError};
-use cmq_cluster::{failure, run_to_end};
-use cmq_engine::outcome::{Handled, Refusal};
-use cmq_replication::{Reply, Request};
+use cmq_cluster::run_to_end;
+use cmq_cluster::types::MessageId;
+use cmq_cluster::walk::{MessageQuery, SeenMessage, TriageError};
+use cmq_engine::outcome::Handled;
+use cmq_engine::take::Fate;
 
-use crate::{Triage, TriageCore};
+use crate::places::Place;
+use crate::{Action, Cursor, Triage};
 
 /// How an operator names a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,19 +20,12 @@ pub enum MessageName {
 }
 
 impl Triage<'_> {
-    /// Deletes a message whatever its state. A handle of it is stale afterwards.
+    /// Deletes a message whatever its state, which puts it into the trash. A handle of it is stale afterwards.
     ///
     /// # Errors
     /// Queue or message missing, or the broker cannot take the call now.
     pub async fn remove_message(self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
-        let found = self.locate(queue, name).await?;
-        let log = move |queue: &str| {
-            tracing::info!(queue, reference = %found.encode(), "message deleted by an operator");
-        };
-        self.core
-            .operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log)
-            .await?;
-        Ok(found)
+        self.take_message(queue, name, Fate::Discard, "deleted").await
     }
 
     /// Makes a message ready that is in flight or delayed. The handle of that delivery is stale afterwards.
@@ -39,14 +33,72 @@ impl Triage<'_> {
     /// # Errors
     /// Queue or message missing, the message is in another state, or the broker cannot take the call now.
     pub async fn return_message(self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
-        let found = self.locate(queue, name).await?;
-        let log = move |queue: &str| {
-            tracing::info!(queue, reference = %found.encode(), "message returned by an operator");
-        };
-        self.core
-            .operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log)
-            .await?;
-        Ok(found)
+        self.take_message(queue, name, Fate::MakeReady, "returned").await
+    }
+
+    /// Moves one message to `to`, or to the queue or subscription that gave it up. It goes on when the caller leaves.
+    ///
+    /// # Errors
+    /// A queue or the message missing, a message that is not ready or cannot go there, or the broker cannot take the call now.
+    pub async fn redrive_message(
+        self,
+        queue: &str,
+        name: MessageName,
+        to: Option<&str>,
+    ) -> Result<MessageRef, TriageError> {
+        let (core, caller, queue) = (self.core.clone(), self.caller.clone(), queue.to_owned());
+        let to = to.map(str::to_owned);
+        run_to_end(async move {
+            let triage = Triage::new(&core, &caller);
+            let SeenMessage { id, reference, .. } = triage.find_message(&queue, name).await?;
+            let cursor = Some(Cursor { shard: reference.shard, place: reference.delivery });
+            let only = MessageQuery { id: Some(id), cursor, ..MessageQuery::all(1) };
+            let place = Place::of_queue(triage.queues().find(&queue).await?);
+            let progress = triage.act(&place, &Action::Move(to.clone()), only.into()).await?;
+            if progress.done == 0 {
+                return Err(if progress.kept > 0 { TriageError::CannotGo } else { TriageError::MessageMissing });
+            }
+            tracing::info!(queue, to, reference = %reference.encode(), "dead letter sent back by an operator");
+            Ok(reference)
+        })
+        .await?
+    }
+
+    /// Gives a message a fate, and logs what was `done`. Both go on when the caller leaves.
+    async fn take_message(
+        self,
+        queue: &str,
+        name: MessageName,
+        fate: Fate,
+        done: &'static str,
+    ) -> Result<MessageRef, TriageError> {
+        let (core, caller, queue) = (self.core.clone(), self.caller.clone(), queue.to_owned());
+        run_to_end(async move {
+            let seen = Triage::new(&core, &caller).find_message(&queue, name).await?;
+            let reference = seen.reference;
+            match core.cluster.take(&[seen], fate).await?.pop() {
+                Some(Handled::Done) => {
+                    tracing::info!(queue, reference = %reference.encode(), "message {done} by an operator");
+                    Ok(reference)
+                }
+                Some(Handled::Unsuited) => Err(TriageError::WrongState),
+                Some(Handled::Missing) | None => Err(TriageError::MessageMissing),
+            }
+        })
+        .await?
+    }
+
+    /// The message with the delivery that its name means, which may not be its latest.
+    async fn find_message(self, queue: &str, name: MessageName) -> Result<SeenMessage, TriageError> {
+        let reference = self.locate(queue, name).await?;
+        let mut seen = self.core.cluster.look_at(reference).await?;
+        if seen.is_none() {
+            self.cluster().catch_up().await?;
+            seen = self.core.cluster.look_at(reference).await?;
+        }
+        let mut seen = seen.ok_or(TriageError::MessageMissing)?;
+        (seen.reference, seen.view.id) = (reference, reference.delivery);
+        Ok(seen)
     }
 
     /// Finds out where a message stands.
@@ -64,33 +116,6 @@ impl Triage<'_> {
                     (None, Some(_)) => Err(TriageError::NotFoundWithinBound),
                 }
             }
-        }
-    }
-}
-
-impl TriageCore {
-    /// Changes a message, and then calls `log` with the name of its queue. Both go on when the caller leaves.
-    pub(crate) async fn operate(
-        &self,
-        queue: &str,
-        request: Request,
-        log: impl FnOnce(&str) + Send + 'static,
-    ) -> Result<(), TriageError> {
-        let (node, name) = (self.cluster.node.clone(), queue.to_owned());
-        let change = async move {
-            let reply = node.request(request).await;
-            if matches!(reply, Reply::Handled(Handled::Done)) {
-                log(&name);
-            }
-            reply
-        };
-        match run_to_end(change).await? {
-            Reply::Handled(Handled::Done) => Ok(()),
-            Reply::Handled(Handled::Missing) => Err(TriageError::MessageMissing),
-            Reply::Handled(Handled::Unsuited) => Err(TriageError::WrongState),
-            Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
-            Reply::Refused(_) => Err(TOO_MANY_HOLES.into()),
-            other => Err(failure(other).into()),
         }
     }
 }

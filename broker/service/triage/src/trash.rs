@@ -4,6 +4,7 @@
 
 mod copies;
 pub mod eviction;
+mod lanes;
 pub mod sweep;
 mod undo;
 
@@ -18,7 +19,9 @@ use cmq_engine::catalogue::TrashCommand;
 use cmq_engine::ledger::Tally;
 
 use crate::Triage;
+use crate::places::Holder;
 
+pub(crate) use copies::copy_in;
 pub use copies::return_copies;
 pub use eviction::TRASH_ENTRIES_KEPT;
 pub use undo::UndoError;
@@ -86,7 +89,8 @@ impl Triage<'_> {
         Ok(Trash { undo_seconds: self.undo_seconds(), entries, evicted_messages: messages, evicted_ms })
     }
 
-    /// Drops an entry of the trash for good. None: all that the caller sees. Messages that are returning belong to their queue, and stay.
+    /// Drops an entry of the trash for good. None: all that the caller sees, and the trash lanes that stay otherwise. Both count their expired and
+    /// discarded messages. Messages that are returning belong to their queue, and stay.
     ///
     /// # Errors
     /// The caller sees no such entry, its messages are returning, or the broker cannot take the call now.
@@ -95,22 +99,24 @@ impl Triage<'_> {
             Some(id) => vec![self.own_entry(id).await?],
             None => self.own_trash().await?,
         };
-        held.retain(|held| held.entry.returns_to.is_none());
+        let returning = Vec::from_iter(held.extract_if(.., |held| held.entry.returns_to.is_some()));
         if id.is_some() && held.is_empty() {
             let remedy = "an undo is returning these messages; purge their queue, or delete their subscription, and then erase them";
             return Err(UndoError::Obstacle(remedy.into()));
         }
-        let core = self.core.clone();
+        let (core, mut staying) =
+            (self.core.clone(), if id.is_none() { self.live_holders() } else { Vec::new() });
+        staying.extend(returning.into_iter().map(Holder::in_trash));
         let erase = async move {
-            let mut erased = Erased::default();
+            let mut erased = Erased { messages: core.drop_trash_lanes(&staying).await? };
             for some in held.chunks(COMMANDS_AT_ONCE) {
                 let commands = some.iter().map(|it| TrashCommand::Erase { id: it.entry.id }.into());
                 let outcomes = core.cluster.apply_commands(commands.collect()).await?;
-                for (held, _) in
-                    some.iter().zip(outcomes).filter(|(it, done)| done.is_ok() && it.messages > 0)
-                {
-                    tracing::info!(name = held.name(), messages = held.messages, "trash erased");
-                    erased.messages += held.messages;
+                for (held, _) in some.iter().zip(outcomes).filter(|(_, done)| done.is_ok()) {
+                    if let messages @ 1.. = held.messages + held.lane_messages {
+                        tracing::info!(name = held.name(), messages, "trash erased");
+                        erased.messages += messages;
+                    }
                 }
             }
             Ok(erased)
@@ -118,7 +124,7 @@ impl Triage<'_> {
         run_to_end(erase).await?
     }
 
-    async fn own_trash(self) -> Result<Vec<TrashUsage>, ServiceError> {
+    pub(crate) async fn own_trash(self) -> Result<Vec<TrashUsage>, ServiceError> {
         self.cluster().catch_up().await?;
         let mut held = self.core.cluster.replica.trash(|_| true).await?;
         held.retain(|held| self.sees_trash(held));
@@ -143,14 +149,8 @@ impl Triage<'_> {
         }
         Ok(held)
     }
-}
 
-impl Triage<'_> {
-    /// No grant reaches the trash, so an identity sees none of it.
-    fn sees_trash(self, held: &TrashUsage) -> bool {
-        self.caller
-            .directory
-            .scope()
-            .is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == held.tenant()))
+    pub(crate) fn sees_trash(self, held: &TrashUsage) -> bool {
+        self.has_namespace(held.tenant())
     }
 }

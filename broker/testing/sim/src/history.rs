@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::{DeletionPolicy, Member};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 use cmq_engine::message::{BodyRef, DeliveryId};
+use cmq_engine::outcome::Handled;
 use cmq_replication::{GroupId, NodeId, Reply};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -242,6 +244,17 @@ pub enum Action {
     },
     /// An operator removes a message, whatever its state.
     RemoveOne(Meant),
+    /// An operator erases a message, also from the rewind history or the trash.
+    EraseOne(Meant),
+    /// An operator takes a message of this group from the trash back into its queue.
+    UndoOne(Meant, Option<Box<str>>),
+    /// Drop a segment of trash lanes before its time.
+    DropTrash {
+        /// Its shard.
+        shard: GroupId,
+        /// The place behind its messages.
+        end: DeliveryId,
+    },
     /// An operator makes a message ready that is in flight or delayed.
     ReturnOne(Meant),
     /// An operator sends a dead letter back to where it came from.
@@ -272,6 +285,10 @@ pub struct Meant {
     pub message: DeliveryId,
     /// Its body.
     pub body: BodyRef,
+    /// The state in which the operator saw it.
+    pub state: MessageState,
+    /// Whether its shard had engine version 6, so that the operator asks by a `Take`.
+    pub is_by_take: bool,
 }
 
 /// An operation with its answer.
@@ -287,6 +304,15 @@ pub struct Operation {
     pub answered_us: u64,
     /// What it answered, whether or not the client heard it; None: the outcome is in doubt.
     pub reply: Option<Reply>,
+}
+
+/// The verdict of a reply on the one message that an operator meant.
+pub(crate) fn verdict(reply: &Reply) -> Option<Handled> {
+    match reply {
+        Reply::Handled(verdict) => Some(*verdict),
+        Reply::Taken(verdicts) => verdicts.first().copied(),
+        _ => None,
+    }
 }
 
 /// A witness asked for a body so late that others had finished the message. Its receive counts, and no client has seen it.
@@ -325,6 +351,8 @@ pub(crate) struct Observations {
     pub(crate) released: BTreeSet<(GroupId, BodyRef)>,
     /// A queue in whose life no process has ended.
     pub(crate) without_deaths: Option<QueueNumber>,
+    /// Whether a shard came to have trash lanes. They take what would have gone to the rewind history by a removal.
+    pub(crate) has_trash_lanes: bool,
 }
 
 impl History {

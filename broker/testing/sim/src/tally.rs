@@ -146,6 +146,12 @@ kinds! {
         Rewind => "rewind",
         /// An operator removes a message.
         RemoveOne => "remove a message",
+        /// An operator erases a message.
+        EraseOne => "erase a message",
+        /// An operator takes a message back from the trash.
+        UndoOne => "undo a removal",
+        /// A segment of trash lanes is dropped.
+        DropTrash => "drop trash",
         /// An operator makes a message ready.
         ReturnOne => "return a message",
         /// A receiver changes for how long a message stays hidden.
@@ -206,6 +212,10 @@ kinds! {
         CameBack => "deleted message came back",
         /// A message was removed by an operator.
         Removed => "message removed",
+        /// A message was erased by an operator.
+        Erased => "message erased",
+        /// A message came back from the trash.
+        Undone => "removal undone",
         /// A message was made ready by an operator.
         Returned => "message returned early",
         /// A visibility timeout was changed.

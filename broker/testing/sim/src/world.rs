@@ -24,6 +24,7 @@ mod shards;
 mod sights;
 mod slow_disks;
 mod traces;
+mod trash;
 mod turn;
 mod upgrade;
 
@@ -105,7 +106,7 @@ enum Phase {
     Drain,
     /// Closed queues are deleted.
     Closing,
-    /// Rewinding is turned off everywhere.
+    /// Rewinding is turned off everywhere, and the trash is dropped.
     Forgetting,
 }
 
@@ -239,6 +240,8 @@ impl World {
     fn run(&mut self) -> Verdict {
         let verdict = self.live();
         self.observations.released = self.traces.released();
+        let has_trash_lanes = self.drivers().flat_map(Driver::shard_machines).any(trash::has_trash_lanes);
+        self.observations.has_trash_lanes = has_trash_lanes;
         crate::checker::check_observed(
             &self.history,
             &self.observations,

@@ -3,6 +3,7 @@
 use cmq_engine::faults::Fault;
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
+use cmq_sim::tally::{Sight, Tally};
 use cmq_sim::{Pacing, Report, run, run_paced};
 
 /// The seeds among which each planted bug must be found. `.ci/run campaign` runs them all.
@@ -68,6 +69,29 @@ fn bugs_that_hide_or_cause_a_loss_are_found() {
     ] {
         let found = (1..SEEDS).find_map(|seed| run(seed, Some(fault), false).finding);
         assert_eq!(found.map(|finding| finding.rule), Some(rule), "{fault:?}");
+    }
+}
+
+#[test]
+fn a_few_seeds_discard_erase_and_undo() {
+    // One seed in three never reaches engine version 6.
+    let seeds = (0..SEEDS).filter(|seed| !seed.is_multiple_of(3) && Plan::new(*seed).has_redrives);
+    let campaign = run_all(Vec::from_iter(seeds.take(4)).into_iter(), threads(), None, |_| true);
+    assert!(campaign.findings.is_empty(), "{:?}", campaign.findings);
+    let Tally { sights, .. } = campaign.tally;
+    let counts = [Sight::Removed, Sight::Erased, Sight::Undone].map(|sight| sights[sight as usize]);
+    println!("{counts:?}");
+    assert!(!counts.contains(&0), "{counts:?}");
+}
+
+#[test]
+fn bugs_of_erasures_and_the_trash_are_found() {
+    for fault in [Fault::TrashEndsEarly, Fault::ErasedStaysInHistory] {
+        let mut seeds = (0..SEEDS).filter(|seed| !seed.is_multiple_of(3));
+        let found = seeds.find_map(|seed| Some((seed, run(seed, Some(fault), false).finding?)));
+        let (seed, finding) = found.unwrap_or_else(|| panic!("no seed finds {fault:?}"));
+        println!("{fault:?} is found by seed {seed}: {}", finding.rule);
+        assert_eq!(run(seed, None, false).finding, None);
     }
 }
 

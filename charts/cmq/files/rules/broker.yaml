@@ -201,7 +201,8 @@ groups:
           summary: Messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }} expire.
           description: >-
             {{ $value | humanize }} messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }}
-            ({{ $labels.job }}) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
+            ({{ $labels.job }}) expired in 15 minutes. While the trash has them,
+            `cmq undo {{ or $labels.queue "QUEUE" }} --in expired` brings them back.
           runbook_url: docs/runbooks.md#cmqmessagesexpired
 
       - alert: CmqScheduleMissed

@@ -298,7 +298,8 @@ tests:
             exp_annotations:
               summary: Messages of queue orders expire.
               description: >-
-                4 messages of queue orders (cmq) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
+                4 messages of queue orders (cmq) expired in 15 minutes.
+                While the trash has them, `cmq undo orders --in expired` brings them back.
               runbook_url: docs/runbooks.md#cmqmessagesexpired
       - eval_time: 15m
         alertname: CmqPanics
@@ -349,8 +350,8 @@ tests:
             exp_annotations:
               summary: Messages of queue orders expire.
               description: >-
-                50 messages of queue orders (cmq) were dropped in 15 minutes.
-                Nobody deleted them before their retention time ended.
+                50 messages of queue orders (cmq) expired in 15 minutes.
+                While the trash has them, `cmq undo orders --in expired` brings them back.
               runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 35m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 35m, alertname: CmqMessagesExpired, exp_alerts: []}
@@ -390,8 +391,8 @@ tests:
             exp_annotations:
               summary: Messages of queues without series expire.
               description: >-
-                4 messages of queues without series (cmq) were dropped in 15 minutes.
-                Nobody deleted them before their retention time ended.
+                4 messages of queues without series (cmq) expired in 15 minutes.
+                While the trash has them, `cmq undo QUEUE --in expired` brings them back.
               runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 30m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 30m, alertname: CmqMessagesExpired, exp_alerts: []}
@@ -410,8 +411,8 @@ tests:
             exp_annotations:
               summary: Messages of queues without series expire.
               description: >-
-                7 messages of queues without series (cmq) were dropped in 15 minutes.
-                Nobody deleted them before their retention time ended.
+                7 messages of queues without series (cmq) expired in 15 minutes.
+                While the trash has them, `cmq undo QUEUE --in expired` brings them back.
               runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 75m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 75m, alertname: CmqMessagesExpired, exp_alerts: []}

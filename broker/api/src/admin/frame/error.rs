@@ -145,7 +145,8 @@ impl From<TriageError> for ApiError {
             TriageError::MessageMissing => (StatusCode::NOT_FOUND, "message_not_found"),
             TriageError::NotFoundWithinBound => (StatusCode::NOT_FOUND, "message_not_found_within_bound"),
             TriageError::WrongState => (StatusCode::CONFLICT, "wrong_state"),
-            TriageError::CannotGo => (StatusCode::CONFLICT, "cannot_go"),
+            TriageError::CannotGo | TriageError::NoWay(_) => (StatusCode::CONFLICT, "cannot_go"),
+            TriageError::UpgradeUnfinished => (StatusCode::CONFLICT, "upgrade_unfinished"),
             TriageError::RedriveRunning => (StatusCode::CONFLICT, "redrive_running"),
         };
         Self::new(status, code, message)

@@ -130,8 +130,9 @@ async fn a_key_file_that_changes_counts_at_once_and_never_opens_the_port() {
 #[tokio::test]
 async fn a_read_only_console_refuses_all_but_reads_and_backups() {
     let broker = Broker::start_with(1, console(ConsolePort::Admin(None), true)).await;
-    let changes =
-        ROUTES.iter().filter(|route| route.method != "GET" && !["backUp", "testFilters"].contains(&route.id));
+    let changes = ROUTES.iter().filter(|route| {
+        route.method != "GET" && !["backUp", "testFilters", "countMessages"].contains(&route.id)
+    });
     assert_eq!(
         routes_with("changes_off", broker.address, BY).await,
         Vec::from_iter(changes.map(|route| route.id))

@@ -12,9 +12,9 @@ fn no_route_hides_another() {
             find(&ROUTES, &route.method.parse().unwrap(), &format!("{PREFIX}{}", route.path)).unwrap();
         assert_eq!(found.route.id, route.id);
         assert_eq!(ROUTES.iter().filter(|other| other.id == route.id).count(), 1, "{}", route.id);
-        // The tester only reads, but a message does not fit into a URL.
+        // These two only read, but their messages and selections do not belong in a URL.
         assert_eq!(
-            route.method == "GET" || route.id == "testFilters",
+            route.method == "GET" || ["testFilters", "countMessages"].contains(&route.id),
             route.needs == Need::Read,
             "{}",
             route.id
@@ -26,7 +26,9 @@ fn no_route_hides_another() {
 #[test]
 fn a_route_that_selects_messages_walks() {
     for route in ROUTES.iter().filter(|route| !route.is_walk) {
-        let selects = route.path.contains("{ref}") || route.parameters.iter().any(|it| it.name == "id");
+        let selects = route.path.contains("{ref}")
+            || route.path.contains("{place}")
+            || route.parameters.iter().any(|it| it.name == "id");
         assert!(!selects, "{}", route.id);
     }
 }

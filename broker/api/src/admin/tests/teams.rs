@@ -2,6 +2,7 @@
 
 mod forwards;
 mod people;
+mod places;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -35,6 +36,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
     listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters getSample changeVisibility \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
+    listPlaces listPlaceMessages countMessages deleteMessages eraseMessages moveMessages makeMessagesReady \
     listTrash undo eraseTrashEntry emptyTrash \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
@@ -140,6 +142,11 @@ impl Teams {
         self.broker.messages(&format!("{team}-dead"), "").await[0]["ref"].as_str().unwrap().into()
     }
 
+    /// The first place of a queue that holds messages.
+    async fn place(&self, queue: &str) -> String {
+        self.broker.get(&format!("places?queue={queue}")).await["places"][0]["id"].as_str().unwrap().into()
+    }
+
     /// Returns the audit log.
     async fn end(self) -> Vec<Value> {
         self.broker.end().await;
@@ -158,6 +165,7 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
     teams.broker.send("bank", &[b"bank"], None).await;
     teams.broker.service.queues().purge_queue("bank").await.unwrap();
     let entry = teams.broker.get("trash").await["entries"][0]["id"].to_string();
+    let place = teams.place("bank-dead").await;
     for route in ROUTES.iter() {
         let (query, body) = match route.id {
             "getHistory" | "getTrace" => ("?queue={queue}", ""),
@@ -168,10 +176,12 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
             "publishMessage" | "replaceMessage" => ("", r#"{"body": {"text": "a"}}"#),
             "changeVisibility" => ("", r#"{"receiptHandles": ["a"], "visibilitySeconds": 0}"#),
             "acknowledgeMessages" => ("", r#"{"receiptHandles": ["a"]}"#),
+            _ if route.method == "POST" && route.path.contains("{place}") => ("", "{}"),
             _ => ("", ""),
         };
         let line = format!("{} {}{query}", route.method, &route.path[1..])
             .replace("{ref}", &reference)
+            .replace("{place}", &place)
             .replace("{entry}", &entry);
         let about = |team: &str| {
             line.replace("{queue}", &format!("{team}-dead"))

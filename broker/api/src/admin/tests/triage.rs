@@ -1,6 +1,7 @@
 //! The questions of somebody on call. Where brokers could differ, each step goes to another one of three.
 
 mod dead_letters;
+mod places;
 mod queues;
 mod replace;
 mod search;

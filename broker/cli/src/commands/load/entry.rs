@@ -9,10 +9,10 @@ use super::exported::Exported;
 use super::objects::{FORM, Fields};
 use super::sqs::{Received, Unsent};
 
-pub(super) struct Entry {
-    pub(super) message: NewMessage,
+pub(crate) struct Entry {
+    pub(crate) message: NewMessage,
     /// What its sender gave it, and `message` lacks. Ids, times and counts are not among that.
-    pub(super) left_out: Vec<String>,
+    pub(crate) left_out: Vec<String>,
 }
 
 impl Entry {
@@ -31,7 +31,7 @@ impl Entry {
     }
 
     /// Makes it a message that this kind of queue takes.
-    pub(super) fn fit(&mut self, default_group: Option<&str>, is_fifo: bool) -> Result<()> {
+    pub(crate) fn fit(&mut self, default_group: Option<&str>, is_fifo: bool) -> Result<()> {
         let Self { message, left_out } = self;
         message.group = message.group.take().or_else(|| default_group.map(String::from));
         if message.group.is_some() && message.priority.take().is_some_and(|priority| priority > 0) {
@@ -47,6 +47,11 @@ impl Entry {
         }
         Ok(())
     }
+}
+
+/// The seconds that are left of a delay. Without one, they are 0, because the message has waited already.
+pub(crate) fn delay_until(due_ms: Option<u64>, now_ms: u64) -> u32 {
+    due_ms.unwrap_or(0).saturating_sub(now_ms).div_ceil(1_000).try_into().unwrap_or(u32::MAX)
 }
 
 /// The names of those fields that have a value, except for `ignored` ones. SDKs write the same name in different cases.

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use cmq_admin::{Attribute, Body, NewMessage};
 use serde::Deserialize;
 
-use super::entry::{Entry, unknown};
+use super::entry::{Entry, delay_until, unknown};
 use super::objects::Fields;
 
 #[derive(Deserialize)]
@@ -27,13 +27,12 @@ impl Exported {
             !matches!(self.body, Body::Damaged(_)),
             "its body was corrupt at the export; remove the line"
         );
-        let delay_seconds = self.due_ms.unwrap_or(0).saturating_sub(now_ms).div_ceil(1_000);
         let message = NewMessage {
             body: self.body,
             attributes: self.attributes.unwrap_or_default(),
             group: self.group,
             deduplication_id: None,
-            delay_seconds: Some(delay_seconds.try_into().unwrap_or(u32::MAX)),
+            delay_seconds: Some(delay_until(self.due_ms, now_ms)),
             trace_header: self.trace_header,
             priority: self.priority,
             tags: self.tags.unwrap_or_default(),

@@ -4,14 +4,16 @@ use std::fmt::{self, Display};
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use cmq_admin::NewMessage;
 use serde::{Deserialize, Serialize};
 
 use super::Load;
+use super::batches::Batches;
 use super::entry::{Entry, unknown};
 use super::objects::{self, Object};
 use crate::destination::Storable;
+use crate::terminal::format::count;
 
 /// Fields that get a warning of their own. One more warning stands for all others.
 const WARNINGS_MAX: usize = 20;
@@ -47,16 +49,10 @@ impl Display for Place {
 /// A message with its place in the file.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Record {
-    place: Place,
+    pub(super) place: Place,
     message: NewMessage,
     #[serde(skip)]
     bytes: usize,
-}
-
-impl Record {
-    pub(super) fn place(&self) -> Place {
-        self.place
-    }
 }
 
 impl Storable for Record {
@@ -112,15 +108,23 @@ impl Records {
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.left_out.0.iter().map(|(what, line)| format!("warning: left out, first in line {line}: {what}"))
     }
+}
 
-    pub(super) fn total(&self) -> u64 {
+impl Batches for Records {
+    type Message = Record;
+
+    fn total(&self) -> u64 {
         self.total
     }
 
-    /// Empty at the end.
-    pub(super) fn next_batch(&mut self, records_max: usize) -> Result<Vec<Record>> {
+    fn next_batch(&mut self, records_max: usize) -> Result<Vec<Record>> {
         let parse = |line: String| Ok(Record { bytes: line.len(), ..serde_json::from_str(&line)? });
         (&mut self.spool).lines().take(records_max).map(|line| parse(line?)).collect()
+    }
+
+    fn stopped(&self, Record { place, .. }: &Record, sent: u64, cause: &anyhow::Error) -> anyhow::Error {
+        let loaded = count(sent, "message");
+        anyhow!("{place}: {cause:#}\nLoaded {loaded}. For the rest, repeat with {}.", place.flags())
     }
 }
 

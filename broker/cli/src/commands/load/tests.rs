@@ -4,6 +4,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::Load;
+use super::batches::Batches;
 use super::records::{Record, Records};
 use crate::destination::Storable;
 
@@ -190,10 +191,10 @@ fn a_load_continues_at_any_message() {
     let (all, _) = read(&file[..], &options(), false).unwrap();
     for (at, (from_line, skip)) in [(2, 0), (2, 1), (2, 2), (3, 0)].into_iter().enumerate() {
         let flags = format!("--from-line {from_line} --skip {skip}").replace(" --skip 0", "");
-        assert_eq!(all[at].place().flags(), flags);
+        assert_eq!(all[at].place.flags(), flags);
         let (rest, _) = read(&file[..], &Load { from_line, skip, ..options() }, false).unwrap();
         assert_eq!(messages(&rest), messages(&all[at..]));
-        assert_eq!(rest[0].place().flags(), flags);
+        assert_eq!(rest[0].place.flags(), flags);
     }
 }
 

@@ -146,13 +146,15 @@ async fn change(
     };
     let expiring = spec["retentionSeconds"].as_u64().filter(expires);
     if let Some(seconds) = expiring {
-        let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
+        let (broker, oldest) = (client.broker().await?, age(oldest_ms));
         let oldest = if may_hide_older { format!("at least {oldest}") } else { oldest };
         let longer = Some(present.retention_in_force_seconds)
             .filter(|seconds| *seconds > present.attributes.settings.retention_seconds);
         let kept = longer.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
         terminal.confirm(format!(
-            "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old{kept}. It cannot be undone."
+            "This drops the messages of {queue} on {} that are older than {seconds}s. The oldest is {oldest} old{kept}. {}",
+            broker.name,
+            trash::discard_notice(&broker)
         ))?;
     }
     let path = Path::new(["queues", queue]).with("force", expiring.is_some());

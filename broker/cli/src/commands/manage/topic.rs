@@ -3,7 +3,6 @@
 use anyhow::Result;
 use clap::Subcommand;
 use cmq_admin::topics::{FilterType, TopicRow};
-use cmq_admin::trash::TrashEntry;
 use cmq_admin::triage::{Deleted, NewTopic};
 use http::Method;
 
@@ -67,10 +66,10 @@ async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Term
     ))?;
     let deleted: Deleted = client.call(Method::DELETE, &path.with("force", !all.is_empty())).await?;
     if erases {
-        let is_own = |entry: &TrashEntry| {
-            entry.namespace.is_none() || all.iter().any(|one| one.tenant == entry.namespace)
+        let is_own = |item: &trash::Item| {
+            item.namespace.is_none() || all.iter().any(|one| one.tenant == item.namespace)
         };
-        trash::erase_named(&client, &name, |entry| trash::topic_of(entry) == Some(&name), is_own).await?;
+        trash::erase_named(&client, &name, |item| item.topic() == Some(&name), is_own).await?;
     }
     terminal.show(&deleted, [format!("Deleted {name}.")])
 }

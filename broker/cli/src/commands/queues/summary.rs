@@ -134,6 +134,7 @@ fn removals(removals: &[RemovalCount]) -> String {
             RemovalCause::QueueDeleted => "deleted with the queue",
             RemovalCause::Corrupted => "corrupt",
             RemovalCause::HistoryDropped => "dropped from the rewind history",
+            RemovalCause::TrashDropped => "dropped from the trash",
             RemovalCause::Other => "for another cause",
         };
         format!("{} {cause}, the latest at {}", HumanCount(removal.messages), time(removal.latest_ms))

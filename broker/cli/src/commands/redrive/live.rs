@@ -1,12 +1,13 @@
 //! The question and the undo for a redrive of a live queue, which is most often two swapped names.
 
 use anyhow::Result;
-use cmq_admin::{QueueKind, QueueList, QueueSummary};
+use cmq_admin::places::Selection;
+use cmq_admin::{MessageState, QueueKind, QueueList, QueueSummary};
 
 use super::GivenNames;
 use super::ids::{IDS_MAX, Ids};
 use crate::client::{Client, Path};
-use crate::selection::Selection;
+use crate::listing::{Pages, messages_of};
 use crate::target::Target;
 use crate::terminal::format::{count, place};
 use crate::terminal::{Terminal, note};
@@ -18,6 +19,8 @@ pub(super) struct LiveRedrive<'a> {
     given: &'a GivenNames,
     source: QueueSummary,
     to: Option<&'a str>,
+    /// A message gets a new id if it enters or leaves a FIFO queue.
+    keeps_ids: bool,
 }
 
 impl<'a> LiveRedrive<'a> {
@@ -30,17 +33,16 @@ impl<'a> LiveRedrive<'a> {
         to: Option<&'a str>,
     ) -> Result<Option<Self>> {
         let Some(source) = summary(client, queue).await? else { return Ok(None) };
-        let redrive = Self { client, target, given, source, to };
+        let mut redrive = Self { client, target, given, source, to, keeps_ids: false };
         let source = &redrive.source;
         if source.counts.ready == 0 || (source.is_dead_letter_queue && !redrive.is_reversed()) {
             return Ok(None);
         }
-        let is_standard = |queue: &QueueSummary| queue.kind == QueueKind::Standard;
         let is_possible = match to {
             Some(to) => {
-                to != queue
-                    && is_standard(source)
-                    && summary(client, to).await?.as_ref().is_some_and(is_standard)
+                let kind = summary(client, to).await?.map(|to| to.kind);
+                redrive.keeps_ids = source.kind == QueueKind::Standard && kind == Some(QueueKind::Standard);
+                to != queue && kind.is_some()
             }
             None => source.dead_letter_queue.is_none(),
         };
@@ -50,7 +52,9 @@ impl<'a> LiveRedrive<'a> {
     /// Asks about one message, and prints its undo.
     pub(super) async fn prepare_one(&self, terminal: &Terminal, id: &str) -> Result<()> {
         terminal.confirm_or_warn(self.consequence("1 message").await?)?;
-        self.print_undo("--id", id);
+        if self.keeps_ids {
+            self.print_undo("--id", id);
+        }
         Ok(())
     }
 
@@ -60,21 +64,23 @@ impl<'a> LiveRedrive<'a> {
         &self,
         terminal: &Terminal,
         selection: &Selection,
+        extent: &str,
     ) -> Result<Option<Ids>> {
-        selection.check(self.client, &self.source.name).await?;
+        // This fails before the question if the broker refuses an option.
+        Pages::new(self.client, [messages_of(&self.source.name)], selection).up_to(1).next().await?;
         let ready = self.source.counts.ready;
-        let consequence =
-            self.consequence(&format!("{}{}", selection.extent(), count(ready, "message"))).await?;
-        if self.to.is_none() || ready > IDS_MAX as u64 {
+        let consequence = self.consequence(&format!("{extent}{}", count(ready, "message"))).await?;
+        if !self.keeps_ids || ready > IDS_MAX as u64 {
             terminal.confirm_or_warn(format!("{consequence} It cannot be undone."))?;
             return Ok(None);
         }
         terminal.confirm_or_warn(consequence)?;
         if terminal.asks() {
-            return self.save_undo(selection, "ready").await.map(Some);
+            let state = selection.state.or(Some(MessageState::Ready));
+            return self.save_undo(&Selection { state, ..selection.clone() }).await.map(Some);
         }
         // The broker's redrive also takes messages that become ready while it runs.
-        if let Err(error) = self.save_undo(selection, "any").await {
+        if let Err(error) = self.save_undo(selection).await {
             note(format_args!("warning: this cannot be undone: {error:#}"));
         }
         Ok(None)
@@ -100,8 +106,8 @@ impl<'a> LiveRedrive<'a> {
         })
     }
 
-    async fn save_undo(&self, selection: &Selection, state: &str) -> Result<Ids> {
-        let ids = Ids::list(self.client, &self.source.name, selection, state).await?;
+    async fn save_undo(&self, selection: &Selection) -> Result<Ids> {
+        let ids = Ids::list(self.client, &self.source.name, selection).await?;
         self.print_undo("--ids", &ids.save()?.to_string_lossy());
         Ok(ids)
     }

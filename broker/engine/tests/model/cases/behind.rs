@@ -1,24 +1,12 @@
 //! Old messages behind newer ones: the queue tells their age, and they leave its counts when they are too old.
 
-use cmq_engine::limits::{AGED_HOLES_MAX, RUNS_MAX};
+use cmq_engine::limits::RUNS_MAX;
 
 use super::*;
 
 const SECOND_MS: u64 = 1_000;
 
 impl World {
-    fn newest() -> Self {
-        let mut world = Self::new();
-        world.run(&Op::RaiseToRuns);
-        world
-    }
-
-    fn pass(&mut self, ms: u64) {
-        self.now_ms += ms;
-        self.quiesce();
-        self.checkpoint_and_crash();
-    }
-
     fn send_delayed(&mut self, slot: usize, count: u64, delay_ms: u64) {
         for size in (0..count).step_by(500).map(|sent| (count - sent).min(500)) {
             let delayed = plain(size).into_iter().map(|it| NewMessage { delay_ms: Some(delay_ms), ..it });
@@ -40,7 +28,7 @@ impl World {
 
 #[test]
 fn messages_whose_delay_ends_behind_a_newer_one_show_their_age_and_expire_in_time() {
-    for count in [30, 3 * CHUNK_MESSAGES] {
+    for count in [30, 3 * CHUNK_MESSAGES, 10_005] {
         let mut world = World::newest();
         world.put_plain(PLAIN);
         let sent_ms = world.hide(count);
@@ -49,10 +37,11 @@ fn messages_whose_delay_ends_behind_a_newer_one_show_their_age_and_expire_in_tim
         world.pass(30 * SECOND_MS - 1);
         assert_eq!(world.counts(PLAIN).active, count + 1);
         world.pass(1);
+        assert_eq!(world.replica.shard.sizes().records, 0, "a hole is no record");
         let counts = world.counts(PLAIN);
         assert_eq!((counts.active, counts.oldest_ms), (1, Some(sent_ms + 20 * SECOND_MS)));
         assert_eq!(world.take_and_delete(PLAIN, 10), [0]);
-        assert_eq!(world.replica.shard.sizes().holes, 0);
+        assert_eq!(world.records(), 0, "nothing is remembered of the holes");
     }
 }
 
@@ -135,6 +124,20 @@ fn a_message_that_a_redrive_puts_behind_the_others_shows_its_age() {
 }
 
 #[test]
+fn old_messages_arrive_in_a_lane_whose_page_the_same_command_reads() {
+    let mut world = World::newest();
+    world.put_plain(FIFO);
+    world.send(FIFO, in_group("a", 400));
+    // None has a source to go to, so each is put behind the newer ones.
+    world.run(&Op::Redrive { slot: FIFO, to: None, rate: None });
+    world.now_ms += 1;
+    world.send(FIFO, in_group("a", 400));
+    world.pass(SECOND_MS);
+    assert_eq!(world.counts(FIFO).active, 800);
+    world.finish();
+}
+
+#[test]
 fn a_rewind_shows_an_old_message_that_was_deleted_a_chunk_later() {
     let mut world = World::newest();
     world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
@@ -148,16 +151,4 @@ fn a_rewind_shows_an_old_message_that_was_deleted_a_chunk_later() {
     world.delete(&old, StaleHandle::Refuse);
     world.run(&Op::Rewind { slot: PLAIN, back_ms: 5_000 });
     assert_eq!(world.counts(PLAIN).oldest_ms, Some(sent_ms));
-}
-
-#[test]
-fn those_beyond_the_room_for_holes_go_with_the_newer_one() {
-    let mut world = World::newest();
-    world.put_plain(PLAIN);
-    let sent_ms = world.hide(AGED_HOLES_MAX as u64 + 5);
-    world.pass(30 * SECOND_MS);
-    assert_eq!(world.replica.shard.sizes().holes, AGED_HOLES_MAX);
-    assert_eq!((world.counts(PLAIN).active, world.counts(PLAIN).oldest_ms), (6, Some(sent_ms)));
-    world.pass(20 * SECOND_MS);
-    assert_eq!(world.counts(PLAIN), Counts::default());
 }

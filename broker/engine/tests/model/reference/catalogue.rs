@@ -93,6 +93,7 @@ impl Model {
         let Some(queue) = self.queues.remove(&id) else { return Removed::new() };
         self.remains.extend(queue.messages.iter().map(|message| message.body));
         self.remains.extend(queue.kept.iter().map(|kept| kept.body));
+        self.remains.extend(queue.trash.iter().map(|trashed| trashed.kept.body));
         self.bind();
         queue.removed
     }

@@ -11,6 +11,8 @@ impl Model {
         let most = (self.live.len() - self.remains.len()) as u64;
         let kept = self.queues.values().flat_map(|queue| &queue.kept);
         let lost = kept.filter(|kept| kept.is_lost).count() as u64;
+        let trash = self.queues.values().flat_map(|queue| &queue.trash);
+        let most = most - trash.filter(|trashed| trashed.kept.is_lost).count() as u64;
         assert!((most - lost..=most).contains(&bodies), "{bodies} bodies, but {most} with {lost} lost");
     }
 

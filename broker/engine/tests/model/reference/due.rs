@@ -7,6 +7,20 @@ use cmq_engine::outcome::Effects;
 
 use super::{Message, Model, Queue};
 
+impl Queue {
+    /// An undo keeps the order of the trash, so no FIFO message gets there before an older one of its group. One that was received goes
+    /// with the end of its own lease.
+    fn check_expiry_in_order(&self, message: &Message, at: usize, effects: &Effects) {
+        let is_before = |other: &&Message| {
+            let has_left = effects.moved.iter().any(|moved| moved.body == other.body);
+            other.line == message.line && !has_left
+        };
+        let is_bound = self.is_fifo() && !self.was_crowded && message.generation == 0;
+        let passed = self.messages[..at].iter().filter(|_| is_bound).find(is_before);
+        assert!(passed.is_none(), "{message:?} expired before {passed:?}");
+    }
+}
+
 impl Model {
     /// What an `Expire` did.
     pub(crate) fn expire(&mut self, now: u64, effects: &Effects) {
@@ -20,6 +34,7 @@ impl Model {
         for queue in self.queues.values_mut() {
             queue.notice(now);
             queue.is_cut &= queue.was_deep;
+            queue.check_trash_in_time(now);
             for message in &queue.messages {
                 let waits_too_long = message.is_hidden(now) && !queue.is_sheltered(message, now);
                 assert!(!waits_too_long, "{message:?} still waits for its retry at {now}");
@@ -42,22 +57,27 @@ impl Model {
         }
     }
 
-    /// Takes out what was dropped or moved, and checks that it had to be.
+    /// Takes out what was dropped or moved, and checks that it had to be. The dead bodies include those that went to the trash.
     pub(super) fn drop_and_move(&mut self, effects: &Effects, now: u64) -> Vec<(QueueId, Message)> {
         for body in &effects.dead_bodies {
-            if self.forget_kept(body, now) {
+            if self.forget_kept(body, now) || self.forget_trashed(body, now) {
                 assert!(self.live.remove(body), "{body:?} died twice");
                 continue;
             }
-            let (id, queue, message) = self.take(body);
+            let keeps_order = self.trash_seconds() > 0;
+            let (id, queue, at, message) = self.take(body);
             assert!(queue.is_expired(&message, now), "{message:?} was dropped at {now}");
             assert!(!queue.is_sheltered(&message, now), "{message:?} was dropped while it was hidden");
-            assert!(self.live.remove(body), "{body:?} died twice");
-            self.count_removed(id, RemovalCause::Expired, 1, now);
+            if keeps_order {
+                queue.check_expiry_in_order(&message, at, effects);
+            }
+            if let Some(body) = self.put_in_trash(id, &message, RemovalCause::Expired, now) {
+                assert!(self.live.remove(&body), "{body:?} died twice");
+            }
         }
         let mut moved = Vec::new();
         for entry in &effects.moved {
-            let (_, queue, message) = self.take(&entry.body);
+            let (_, queue, _, message) = self.take(&entry.body);
             if queue.attributes.dead_letter.map(|policy| policy.queue) != Some(entry.to) {
                 moved.push((entry.to, message.redriven(entry.to, queue.redrive, now)));
                 continue;
@@ -96,11 +116,12 @@ impl Model {
         false
     }
 
-    fn take(&mut self, body: &BodyRef) -> (QueueId, &Queue, Message) {
+    /// Takes a message out, and returns where it stood.
+    fn take(&mut self, body: &BodyRef) -> (QueueId, &Queue, usize, Message) {
         for (id, queue) in &mut self.queues {
             if let Some(at) = queue.messages.iter().position(|message| message.body == *body) {
                 let message = queue.messages.remove(at);
-                return (*id, queue, message);
+                return (*id, queue, at, message);
             }
         }
         panic!("{body:?} is no body of a message that is there");

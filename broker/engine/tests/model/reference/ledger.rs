@@ -87,6 +87,11 @@ impl Model {
         }
     }
 
+    /// How many messages a queue has lost for a cause.
+    pub(crate) fn counted(&self, id: QueueId, cause: RemovalCause) -> u64 {
+        self.queues.get(&id).and_then(|queue| queue.removed.get(&cause)).map_or(0, |(messages, _)| *messages)
+    }
+
     pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId, age_ms: u64, now: u64) {
         if !self.is_version_4 {
             return;

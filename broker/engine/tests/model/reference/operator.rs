@@ -44,6 +44,12 @@ impl Model {
         let removed = self.at_place(id).cloned();
         let expected = if removed.is_some() { Handled::Done } else { Handled::Missing };
         assert_eq!(*outcome, Outcome::Handled(expected), "{id:?}");
+        if let Some(message) = removed.as_ref().filter(|_| self.has_takes()) {
+            let queue = self.queues.get_mut(&id.queue.queue).expect("it has the message");
+            queue.messages.retain(|other| other.body != message.body);
+            let dead = self.put_in_trash(id.queue.queue, message, RemovalCause::Removed, now);
+            return self.free(dead.as_slice(), &effects.dead_bodies);
+        }
         self.count_removed(id.queue.queue, RemovalCause::Removed, removed.iter().count() as u64, now);
         self.finish_unleased(id, removed, now, effects);
     }
@@ -69,8 +75,11 @@ impl Model {
         self.finish_unleased(id, message.filter(|_| is_done), now, effects);
     }
 
-    /// The messages of a segment are out of the reach of rewinds.
-    pub(crate) fn drop_history(&mut self, id: QueueId, segment: &[MessageView]) {
+    /// The messages of a segment are out of the reach of rewinds or undos.
+    pub(crate) fn drop_segment(&mut self, id: QueueId, segment: &[MessageView], now: u64) {
+        if segment.iter().all(|view| view.state != MessageState::Deleted) {
+            return self.drop_trash(id, segment, now);
+        }
         let queue = self.queues.get_mut(&id).expect("a queue with history is there");
         for view in segment {
             queue.kept.iter_mut().find(|kept| kept.body == view.slot.body).expect("it was kept").is_lost =
@@ -141,7 +150,7 @@ impl Model {
         }
     }
 
-    fn at_place(&mut self, id: &DeliveryId) -> Option<&mut Message> {
+    pub(super) fn at_place(&mut self, id: &DeliveryId) -> Option<&mut Message> {
         let at = (id.queue, place(id));
         let body: BodyRef = *self.places.get(&at).filter(|body| self.stands.get(body) == Some(&at))?;
         let queue = self.queues.get_mut(&id.queue.queue)?;

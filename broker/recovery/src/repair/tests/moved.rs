@@ -17,13 +17,13 @@ fn write_mark(dir: &Path) {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Part {
+pub(super) enum Part {
     Head,
     Value,
 }
 
 /// Changes a bit of a value in the log, or of the head of the first frame that has it.
-fn damage(dir: &Path, value: &[u8], part: Part) {
+pub(super) fn damage(dir: &Path, value: &[u8], part: Part) {
     let find = |(path, bytes): (PathBuf, Vec<u8>)| Some((memchr::memmem::find(&bytes, value)?, path, bytes));
     let (at, path, mut bytes) = segments(dir).find_map(find).unwrap();
     let (frame, _) = frames(&bytes).into_iter().find(|(frame, _)| frame.contains(&at)).unwrap();
@@ -339,7 +339,7 @@ fn saved_messages_stay_although_the_time_of_the_queues_is_ahead() {
     run(dir, |node| assert_eq!(drain_queue(&node.handle(), new), BTreeSet::from_iter(512..MESSAGES)));
 }
 
-fn run_by_manual_clock(dir: &Path, work: impl FnOnce(&Node)) {
+pub(super) fn run_by_manual_clock(dir: &Path, work: impl FnOnce(&Node)) {
     let config = driver::Config { is_clock_manual: true, ..driver::Config::standalone(1, (7, [7; 32])) };
     let node = start_with(config, store(dir)).unwrap();
     work(&node);
@@ -347,7 +347,7 @@ fn run_by_manual_clock(dir: &Path, work: impl FnOnce(&Node)) {
 }
 
 /// Repairs a gap that has left this old row of the state. Answers how many messages all queues have then.
-fn messages_after_gap(dir: &Path, key: Bytes, old: Bytes) -> usize {
+pub(super) fn messages_after_gap(dir: &Path, key: Bytes, old: Bytes) -> usize {
     edit(dir, Write::Put(Tree::State, key, old));
     write_mark(dir);
     damage(dir, MARK, Part::Head);

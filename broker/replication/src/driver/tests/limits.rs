@@ -341,8 +341,14 @@ fn a_walk_finds_a_group_in_its_own_lane_and_in_one_of_few_shared_ones() {
     let bounds = BrowseBounds { found_max: 10, looks_max: 100, pages_max: 1, lane: None };
     let (mut next, mut groups) = (Some(Place::FIRST), Vec::new());
     while let Some(from) = next {
-        let walk =
-            Walk { shard: GroupId(1), queue: QUEUE, from, visited: Visited::STORED, filter: filter.clone() };
+        let walk = Walk {
+            shard: GroupId(1),
+            queue: QUEUE,
+            epoch: None,
+            from,
+            visited: Visited::STORED,
+            filter: filter.clone(),
+        };
         let browsed = bench.driver.browse(&walk, bounds, &Pages::default()).unwrap().browsed;
         next = browsed.next;
         groups.extend(browsed.found.into_iter().map(|view| view.group));

@@ -26,6 +26,8 @@ pub struct QueueReading {
     pub removals: Removals,
     /// Of the message that expires first.
     pub expiry: Option<Expiry>,
+    /// The expired messages that its trash lanes still have.
+    pub expired_in_trash: u64,
 }
 
 /// The message groups of a FIFO queue that wait for one message.
@@ -84,6 +86,9 @@ impl Replica {
                 counts: driver.counts(queue),
                 removals: ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals)),
                 expiry: shards().filter_map(|shard| shard.expiry(queue)).min_by_key(|it| it.at_ms),
+                expired_in_trash: shards()
+                    .filter_map(|it| Some(it.trash_lanes(it.epoch(queue)?).expired))
+                    .sum(),
             }
         };
         self.read_each(queues, read).await

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::catalogue::Catalogue;
-use cmq_engine::shard::Shard;
+use cmq_engine::message::QueueEpoch;
+use cmq_engine::shard::{Shard, TrashLanes};
 use cmq_replication::NodeId;
 use cmq_replication::driver::Driver;
 use cmq_replication::leadership::pulse::{DiskState, PRESENT_MS};
 use cmq_replication::runtime::Token;
 
-use super::{QUEUE_PARTS_PER_QUERY, Queried, Replica};
+use super::{Queried, Replica};
 
 /// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
 const MESSAGE_OVERHEAD_BYTES: u64 = 64;
@@ -27,34 +28,42 @@ pub(crate) struct VolumeReading {
     pub(crate) trash_bytes: u64,
 }
 
+/// One look at the whole cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Space {
+    /// Of each member that stores messages.
+    pub(crate) volumes: Vec<VolumeReading>,
+    /// The part of the state memory that live messages leave.
+    pub(crate) memory_bytes: u64,
+    /// What the trash lanes hold beyond their peaks.
+    pub(crate) excess_bytes: u64,
+}
+
+/// What the messages of a shard take on each of its volumes.
+#[derive(Default)]
+struct Stored {
+    live_bytes: u64,
+    trash_bytes: u64,
+    excess_bytes: u64,
+}
+
 impl Replica {
-    /// The volume of each member that stores messages, and the state memory that live messages leave. A query sums up
-    /// [`QUEUE_PARTS_PER_QUERY`] parts of queues, or one shard.
-    pub(crate) async fn space(&self) -> Queried<(Vec<VolumeReading>, u64)> {
+    /// It reads the shards in pages.
+    pub(crate) async fn space(&self) -> Queried<Space> {
         let own = self.node.id();
         let first_look = self.node.query(move |driver| {
             let used: usize = driver.shard_machines().map(|shard| shard.sizes().memory_bytes).sum();
-            let memory_bytes = driver.figures().state_budget_bytes.saturating_sub(used) as u64;
-            let entries =
-                driver.catalogue().map_or(0, |it| it.queues().size_hint().0 + it.trash().size_hint().0);
-            (read_members(driver, own), memory_bytes, driver.shard_machines().count(), entries)
+            (read_members(driver, own), driver.figures().state_budget_bytes.saturating_sub(used) as u64)
         });
-        let (mut readings, memory_bytes, shards, entries) = first_look.await?;
-        let (mut stored, page_size) = (Vec::new(), QUEUE_PARTS_PER_QUERY.div_ceil(entries.max(1)));
-        for first in (0..shards).step_by(page_size) {
-            let page = self.node.query(move |driver| {
-                let page = driver.shard_machines().skip(first).take(page_size);
-                Vec::from_iter(page.map(|shard| read_shard(shard, driver.catalogue())))
-            });
-            stored.extend(page.await?);
-        }
-        for reading in &mut readings {
-            for (live_bytes, trash_bytes) in reading.shards.iter().filter_map(|shard| stored.get(*shard)) {
-                reading.live_bytes += live_bytes;
-                reading.trash_bytes += trash_bytes;
+        let (mut volumes, memory_bytes) = first_look.await?;
+        let stored = self.read_shards(read_shard).await?;
+        for volume in &mut volumes {
+            for part in volume.shards.iter().filter_map(|shard| stored.get(*shard)) {
+                volume.live_bytes += part.live_bytes;
+                volume.trash_bytes += part.trash_bytes;
             }
         }
-        Ok((readings, memory_bytes))
+        Ok(Space { volumes, memory_bytes, excess_bytes: stored.iter().map(|part| part.excess_bytes).sum() })
     }
 }
 
@@ -90,13 +99,39 @@ fn read_members(driver: &Driver<Token>, own: NodeId) -> Vec<VolumeReading> {
     held.into_iter().filter_map(read).collect()
 }
 
-/// The bytes of its live messages and of its trash. The catalogue says what is in the trash, so an eviction counts before shards hear of it.
-fn read_shard(shard: &Shard, catalogue: Option<&Catalogue>) -> (u64, u64) {
+/// The catalogue says which epochs are in the trash, so an eviction counts before shards hear of it.
+fn read_shard(shard: &Shard, catalogue: Option<&Catalogue>) -> Stored {
     let (messages, body_bytes) = shard.live_bodies();
-    let (mut live_bytes, mut trash_bytes) = (disk_bytes(messages, body_bytes), 0);
-    for entry in catalogue.into_iter().flat_map(Catalogue::trash) {
-        let bytes = shard.trashed(entry.epoch()).map_or(0, |part| disk_bytes(part.messages, part.bytes));
-        *(if entry.returns_to.is_some() { &mut live_bytes } else { &mut trash_bytes }) += bytes;
+    let mut stored = Stored { live_bytes: disk_bytes(messages, body_bytes), ..Stored::default() };
+    for (_, lanes) in kept_trash_lanes(shard, catalogue) {
+        stored.trash_bytes += lane_bytes(&lanes);
+        stored.excess_bytes += excess_bytes(&lanes);
     }
-    (live_bytes, trash_bytes)
+    for entry in catalogue.into_iter().flat_map(Catalogue::trash) {
+        let Some(part) = shard.trashed(entry.epoch()) else { continue };
+        let sum = if entry.returns_to.is_some() { &mut stored.live_bytes } else { &mut stored.trash_bytes };
+        *sum += disk_bytes(part.messages, part.bytes);
+    }
+    stored
+}
+
+/// The trash lanes of live queues, and of the entries that the catalogue still has.
+pub(super) fn kept_trash_lanes(
+    shard: &Shard,
+    catalogue: Option<&Catalogue>,
+) -> Vec<(QueueEpoch, TrashLanes)> {
+    let live = shard.all_trash_lanes().filter(|(epoch, _)| shard.epoch(epoch.queue) == Some(*epoch));
+    let entries = catalogue.into_iter().flat_map(Catalogue::trash).map(|entry| entry.epoch());
+    live.chain(entries.map(|epoch| (epoch, shard.trash_lanes(epoch)))).collect()
+}
+
+/// About what trash lanes take on a volume.
+pub(super) fn lane_bytes(lanes: &TrashLanes) -> u64 {
+    disk_bytes(lanes.expired + lanes.discarded, lanes.bytes)
+}
+
+/// The part of it that is beyond their peak, which counts only bodies.
+pub(super) fn excess_bytes(lanes: &TrashLanes) -> u64 {
+    let beyond = u128::from(lanes.bytes.saturating_sub(lanes.peak_bytes));
+    (u128::from(lane_bytes(lanes)) * beyond / u128::from(lanes.bytes.max(1))) as u64
 }

@@ -1,4 +1,4 @@
-//! What purges and deletions have left: the trash, and the queues that the shards remember as deleted.
+//! What removals have left: the entries and lanes of the trash, and the queues that the shards remember as deleted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,11 +7,15 @@ use cmq_admin::trash::TrashKind;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, Role, TrashCause, TrashEntry};
 use cmq_engine::ledger::{Removals, Tally};
+use cmq_engine::message::DeliveryId;
+use cmq_engine::shard::{Shard, TrashLanes, Trashed};
+use cmq_engine::version::TAKE_SINCE;
+use cmq_replication::GroupId;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::Token;
 
 use super::queues::all_removals;
-use super::space::disk_bytes;
+use super::space::{disk_bytes, excess_bytes, kept_trash_lanes, lane_bytes};
 use super::{Queried, Replica};
 use crate::grants::subscriber_namespace;
 
@@ -24,12 +28,36 @@ pub struct TrashUsage {
     pub messages: u64,
     /// The bytes of their bodies.
     pub bytes: u64,
-    /// What it takes on the volumes of each shard's holders, from shard 1 on.
+    /// The expired and discarded messages in its trash lanes, which are not among `messages`.
+    pub lane_messages: u64,
+    /// What it takes with its trash lanes on the volumes of each shard's holders, from shard 1 on.
     pub disk_bytes: Vec<u64>,
     /// What it takes of the state memory.
     pub memory_bytes: usize,
     /// Whether every shard has heard of it. Until then it may hold more.
     pub is_complete: bool,
+}
+
+/// The trash lanes of one epoch on one shard.
+#[derive(Clone, Copy, Debug)]
+pub struct LaneUsage {
+    /// Counted from 0.
+    pub shard: usize,
+    /// What they take on each volume of that shard.
+    pub disk_bytes: u64,
+    /// The part of it that is beyond the most that the queue held while they filled.
+    pub excess_bytes: u64,
+    /// When the messages of their oldest segment were removed.
+    pub removed_ms: u64,
+    /// The removal of this place drops that segment.
+    pub oldest: DeliveryId,
+}
+
+impl LaneUsage {
+    /// The group of its shard.
+    pub fn group(&self) -> GroupId {
+        GroupId(self.shard as u16 + 1)
+    }
 }
 
 /// A queue, hidden or not, that held messages when it was deleted.
@@ -62,6 +90,37 @@ impl Replica {
         self.read_each(&entries, usage).await
     }
 
+    /// The trash lanes of all queues and entries. It reads the shards in pages.
+    pub async fn trash_lanes(&self) -> Queried<Vec<LaneUsage>> {
+        let shards = self.read_shards(kept_trash_lanes).await?;
+        let usage = |shard, lanes: TrashLanes| {
+            let (disk_bytes, excess_bytes) = (lane_bytes(&lanes), excess_bytes(&lanes));
+            let oldest = lanes.oldest?;
+            Some(LaneUsage {
+                shard,
+                disk_bytes,
+                excess_bytes,
+                removed_ms: oldest.removed_ms,
+                oldest: oldest.end,
+            })
+        };
+        let all = shards.into_iter().enumerate();
+        Ok(all
+            .flat_map(|(shard, all)| all.into_iter().filter_map(move |(_, lanes)| usage(shard, lanes)))
+            .collect())
+    }
+
+    /// The shards that keep expired and discarded messages, but not for so many seconds. It looks once at each shard.
+    pub(crate) async fn shards_with_other_undo_time(&self, seconds: u32) -> Queried<Vec<GroupId>> {
+        let read = move |driver: &Driver<Token>| {
+            let differs =
+                |shard: &Shard| shard.engine().number >= TAKE_SINCE && shard.trash_seconds() != seconds;
+            let shards = (1..).zip(driver.shard_machines());
+            shards.filter(|(_, shard)| differs(shard)).map(|(number, _)| GroupId(number)).collect()
+        };
+        self.node.query(read).await
+    }
+
     /// Each shard remembers only its latest few. The removals of all queues are of the same moment, so each deletion in them has a name.
     pub async fn deleted_queues(&self) -> Queried<(BTreeMap<QueueId, DeletedQueue>, Removals)> {
         let read = |driver: &Driver<Token>| {
@@ -83,12 +142,16 @@ impl Replica {
 
 fn usage(driver: &Driver<Token>, entry: Arc<TrashEntry>) -> TrashUsage {
     let shards = driver.catalogue().map_or(0, |catalogue| usize::from(catalogue.shards()));
-    let parts =
-        Vec::from_iter(driver.shard_machines().map(|shard| shard.trashed(entry.epoch()).unwrap_or_default()));
+    let (parts, lanes): (Vec<Trashed>, Vec<TrashLanes>) = driver
+        .shard_machines()
+        .map(|shard| (shard.trashed(entry.epoch()).unwrap_or_default(), shard.trash_lanes(entry.epoch())))
+        .unzip();
+    let on_disk = |(part, lanes): (&Trashed, _)| disk_bytes(part.messages, part.bytes) + lane_bytes(lanes);
     TrashUsage {
         messages: parts.iter().map(|part| part.messages).sum(),
         bytes: parts.iter().map(|part| part.bytes).sum(),
-        disk_bytes: parts.iter().map(|part| disk_bytes(part.messages, part.bytes)).collect(),
+        lane_messages: lanes.iter().map(|lanes| lanes.expired + lanes.discarded).sum(),
+        disk_bytes: parts.iter().zip(&lanes).map(on_disk).collect(),
         memory_bytes: parts.iter().map(|part| part.memory_bytes).sum(),
         is_complete: driver.shard_machines().filter(|shard| shard.revision() >= entry.id).count() == shards,
         entry,

@@ -35,7 +35,7 @@ impl Bench {
     fn hold(&mut self, seconds: u32, readings: &[VolumeReading]) -> Vec<u64> {
         for _ in 0..seconds {
             self.now += Duration::from_secs(1);
-            self.gauge.record(readings.to_vec(), 0, self.now);
+            self.gauge.record(Space { volumes: readings.to_vec(), ..Space::default() }, self.now);
         }
         let excess = |member: &Member| member.trash_bytes().saturating_sub(member.trash_limit_bytes()) / MIB;
         self.gauge.latest().members().iter().map(excess).collect()
@@ -90,4 +90,25 @@ fn a_member_counts_only_after_it_has_reported_for_a_minute() {
     assert_eq!(bench.hold(1, std::slice::from_ref(&full)), [168]);
     bench.now += SHORTAGE_LASTS;
     assert_eq!(bench.hold(1, &[full]), [0], "after a pause");
+}
+
+#[test]
+fn in_the_first_minute_trash_lanes_give_way_only_for_what_has_grown() {
+    let mut bench = Bench { gauge: Gauge::default(), now: Instant::now() };
+    let mut short = |seconds, reading| {
+        bench.hold(seconds, &[reading]);
+        bench.gauge.latest().members()[0].short_bytes() / MIB
+    };
+    assert_eq!(short(1, member(1, 28, 500, 0)), 0);
+    assert_eq!(short(1, member(1, 28, 0, 500)), 0, "a wrong clock lets the backlog expire");
+    assert_eq!(short(1, member(1, 18, 10, 500)), 10);
+    assert_eq!(short(60, member(1, 18, 10, 500)), 110);
+}
+
+#[test]
+fn lanes_beyond_their_peaks_share_an_eighth_of_the_smallest_volume_at_once() {
+    let large = VolumeReading { total_bytes: 10 * VOLUME_BYTES, ..member(2, 9_000, 0, 300) };
+    let space =
+        Space { volumes: vec![member(1, 700, 0, 300), large], memory_bytes: 0, excess_bytes: 200 * MIB };
+    assert_eq!(Gauge::default().record(space, Instant::now()).bytes_beyond_share(), 72 * MIB);
 }

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use cmq_engine::attributes::QueueId;
-use cmq_engine::browse::{MessageView, Place};
+use cmq_engine::browse::MessageView;
+use cmq_engine::catalogue::QueueEntry;
 use cmq_replication::GroupId;
 use cmq_replication::runtime::browse::{STEP_LOOKS_MAX, Stretch, Walk};
 
@@ -93,20 +93,18 @@ impl ClusterCore {
     /// Fills a page. Returns the cursor of the next one, and whether the scan left messages out.
     pub async fn fill_newest(
         &self,
-        queue: QueueId,
+        entry: &QueueEntry,
         query: &MessageQuery,
         below: Option<SortKey>,
         page: &mut Page<'_>,
     ) -> Result<(Option<SortKey>, bool), TriageError> {
         let mut scan = Scan { below, ..Scan::default() };
         for shard in (1..=self.directory.shards()).map(GroupId) {
-            let walk =
-                Walk { shard, queue, from: Place::FIRST, visited: query.visited, filter: query.filter() };
-            self.scan_shard(walk, &mut scan).await?;
+            self.scan_shard(query.walk(entry, shard), &mut scan).await?;
         }
         page.looked_at = scan.looked_at;
         while let Some((shard, run)) = scan.next_run(page.wanted()) {
-            if self.take(shard, &run, page).await?.is_some() {
+            if self.put_on_page(shard, &run, page).await?.is_some() {
                 break;
             }
         }
@@ -125,7 +123,10 @@ impl ClusterCore {
             let Some(next) = next else { return Ok(()) };
             walk.from = next;
             // A lane gets half of the remaining budget. Messages in other states than ready may be anywhere in it.
-            if walk.visited.ready && measured_lane.replace(next.lane) != Some(next.lane) {
+            if walk.visited.ready
+                && walk.epoch.is_none()
+                && measured_lane.replace(next.lane) != Some(next.lane)
+            {
                 let end = self.replica.lane_end(walk.shard, walk.queue, walk.from.lane).await;
                 let first = end.map_err(ServiceError::from)?.saturating_sub(budget as u64 / 2);
                 scan.is_partial |= first > next.sequence;

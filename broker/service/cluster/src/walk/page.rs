@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cmq_engine::browse::{MessageView, Place};
-use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_replication::GroupId;
 use cmq_replication::runtime::browse::{Filter, LookedUp, Stretch, Walk};
@@ -59,7 +59,6 @@ impl ClusterCore {
             Some((shard, _)) => shard.0..=shard.0,
             None => 1..=self.directory.shards(),
         };
-        let filter = query.filter();
         let first = query.cursor.map_or(*shards.start(), |cursor| cursor.shard.0);
         for shard in shards.skip_while(|shard| *shard < first).map(GroupId) {
             let start = query.cursor.filter(|cursor| cursor.shard == shard);
@@ -67,9 +66,9 @@ impl ClusterCore {
                 lane: cursor.place.lane,
                 sequence: cursor.place.sequence,
             }));
+            let whole = query.walk(entry, shard);
             while let Some(from) = next {
-                let walk =
-                    Walk { shard, queue: entry.id, from, visited: query.visited, filter: filter.clone() };
+                let walk = Walk { from, ..whole.clone() };
                 let stretch = self.node.browse(walk, page.wanted(), CALL_LOOKS_MAX - page.looked_at).await?;
                 // A shard that does not have the queue yet has no messages of it.
                 let epoch = stretch.epoch.unwrap_or(QueueEpoch { queue: entry.id, epoch: 0 });
@@ -78,7 +77,7 @@ impl ClusterCore {
                 }
                 page.looked_at += stretch.looked_at;
                 next = stretch.next;
-                let full_at = self.take(shard, &stretch, page).await?;
+                let full_at = self.put_on_page(shard, &stretch, page).await?;
                 let is_found = wanted.is_some() && !page.messages.is_empty();
                 if is_found || wanted.is_some() && self.is_gone(&stretch, wanted).await? {
                     return Ok(None);
@@ -103,14 +102,13 @@ impl ClusterCore {
     }
 
     /// Puts what a stretch found on the page; answers where to go on when the page is full.
-    pub(super) async fn take(
+    pub(super) async fn put_on_page(
         &self,
         shard: GroupId,
         stretch: &Stretch,
         page: &mut Page<'_>,
     ) -> Result<Option<Place>, TriageError> {
-        page.searches_heads |=
-            page.query().group.is_some() && stretch.found.iter().any(|view| view.group.is_none());
+        page.searches_heads |= stretch.found.iter().any(|view| page.query().depends_on_head(shard, view));
         if !page.reads_bodies() {
             page.messages.extend(stretch.found.iter().map(|view| {
                 let seen = SeenMessage::new(shard, view.clone(), None);
@@ -147,14 +145,33 @@ impl ClusterCore {
 }
 
 impl MessageQuery {
-    pub(super) fn filter(&self) -> Filter {
-        Filter {
+    /// The walk over all of one shard.
+    pub(super) fn walk(&self, entry: &QueueEntry, shard: GroupId) -> Walk {
+        let has_group_lanes = entry.role == Role::Queue && self.epoch.is_none() && self.visited.has_stored();
+        let on_shard = |id: &MessageId| Some(id.place()).filter(|(of, _)| *of == shard).map(|(_, body)| body);
+        let filter = Filter {
             sent_after_ms: self.sent_after_ms,
             sent_before_ms: self.sent_before_ms,
             min_receives: self.min_receives,
             body: self.id.map(|id| id.place().1),
-            group: self.group.as_deref().map(Into::into),
-        }
+            bodies: self.ids.as_ref().map(|ids| Arc::new(ids.iter().filter_map(on_shard).collect())),
+            last_index: self.horizon.as_ref().filter(|_| !self.finds_late_copies).map(|it| it.index(shard)),
+            group: self.group.as_deref().filter(|_| has_group_lanes).map(Into::into),
+        };
+        Walk { shard, queue: entry.id, epoch: self.epoch, from: Place::FIRST, visited: self.visited, filter }
+    }
+
+    /// Whether a message that the walk has found may be left out for what its head says.
+    fn depends_on_head(&self, shard: GroupId, view: &MessageView) -> bool {
+        self.is_of_other_group(view) || self.is_late(shard, view)
+    }
+
+    pub(super) fn is_of_other_group(&self, view: &MessageView) -> bool {
+        self.group.as_deref().is_some_and(|group| view.group.as_deref() != Some(group))
+    }
+
+    pub(super) fn is_late(&self, shard: GroupId, view: &MessageView) -> bool {
+        self.horizon.as_ref().is_some_and(|horizon| horizon.precedes(shard, view.slot.body))
     }
 }
 
@@ -162,7 +179,7 @@ impl MessageQuery {
 pub struct Page<'a> {
     _permit: SemaphorePermit<'a>,
     picker: Arc<Picker>,
-    /// Whether `group` shares a lane with other groups.
+    /// Whether the walk has found a message that depends on its head.
     searches_heads: bool,
     /// What it has used of its limits on bodies.
     pub spent: Spent,

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use cmq_admin::places::UNREADABLE_IDS_MAX;
 use cmq_admin::triage::Decoded;
 use cmq_engine::browse::MessageView;
 use cmq_engine::head::MessageHead;
+use cmq_engine::limits::TAKE_MESSAGES_MAX;
 use cmq_replication::GroupId;
 use cmq_replication::runtime::browse::LookedUp;
 
+use crate::types::MessageId;
 use crate::walk::{
     BodyPart, MessageQuery, PAGE_BODY_BYTES_MAX, PAGE_MESSAGES_MAX, SEARCHED_BYTES_MAX,
     SEARCHED_MESSAGES_MAX, SeenMessage, StoredMessage,
@@ -49,7 +52,7 @@ impl Picker {
     }
 
     pub(crate) fn limit(&self) -> usize {
-        self.query.limit.clamp(1, PAGE_MESSAGES_MAX)
+        self.query.limit.clamp(1, TAKE_MESSAGES_MAX)
     }
 
     /// Whether sifting may take so long that it needs a thread of its own.
@@ -64,7 +67,7 @@ impl Picker {
     }
 
     fn is_searched_enough(&self, spent: Spent) -> bool {
-        (self.is_slow() || spent.searched > spent.picked)
+        (self.is_slow() || spent.searched > spent.picked.min(PAGE_MESSAGES_MAX))
             && (spent.searched >= SEARCHED_MESSAGES_MAX || spent.searched_bytes >= SEARCHED_BYTES_MAX)
     }
 
@@ -79,14 +82,25 @@ impl Picker {
         for (mut view, (body, encoded_head)) in messages {
             spent.searched += 1;
             spent.searched_bytes += view.slot.bytes as usize;
-            let head = MessageHead::decode(&encoded_head).unwrap_or_default();
+            let head = MessageHead::decode(&encoded_head);
+            let is_damaged =
+                matches!(body, LookedUp::Damaged(_)) || head.is_err() && !encoded_head.is_empty();
+            let head = head.unwrap_or_default();
             view.group = view.group.or_else(|| head.group.clone());
-            if let Some(findings) = self.examine(&view, &body, head, &mut spent) {
+            let (id, unreadable) = (MessageId::of(shard, view.slot.body), spent.unreadable());
+            if let Some(findings) = self.examine(shard, &view, &body, head, &mut spent) {
                 let (body, head) = self.shown_part(body, encoded_head);
                 let message = StoredMessage { seen: SeenMessage::new(shard, view, body), head };
                 spent.picked += 1;
                 spent.shown_bytes += message.head.len() + message.body().map_or(0, |body| body.len());
                 picked.push((message, findings));
+            } else {
+                spent.damaged += usize::from(is_damaged);
+            }
+            if spent.unreadable() > unreadable
+                && let Some(free) = spent.unreadable_ids.iter_mut().find(|it| it.is_none())
+            {
+                *free = Some(id);
             }
             if self.is_full(spent) {
                 break;
@@ -110,15 +124,16 @@ impl Picker {
     /// None: the message does not belong on the page.
     fn examine(
         &self,
+        shard: GroupId,
         view: &MessageView,
         body: &LookedUp,
         head: MessageHead,
         spent: &mut Spent,
     ) -> Option<Findings> {
+        if self.query.is_of_other_group(view) || self.query.is_late(shard, view) && head.sender.is_some() {
+            return None;
+        }
         let body = match body {
-            _ if self.query.group.as_deref().is_some_and(|group| view.group.as_deref() != Some(group)) => {
-                return None;
-            }
             LookedUp::Gone => return None,
             LookedUp::Damaged(_) => None,
             LookedUp::Found(body) => Some(&body[..]),
@@ -148,8 +163,19 @@ pub struct Spent {
     pub searched: usize,
     /// Those without a match that were decoded only in part, and so may have one.
     pub partly_searched: usize,
+    /// Those without a match that are corrupt.
+    pub damaged: usize,
+    /// The first of those that were decoded in part, or are corrupt.
+    pub unreadable_ids: [Option<MessageId>; UNREADABLE_IDS_MAX],
     /// Read and decoded.
     pub searched_bytes: usize,
+}
+
+impl Spent {
+    /// Messages that may have a match unnoticed.
+    pub fn unreadable(&self) -> usize {
+        self.partly_searched + self.damaged
+    }
 }
 
 /// A head with nothing but its tags, which hold the origin of a copy. Attributes can be as large as a body.

@@ -1,20 +1,17 @@
-//! Takes chosen messages out of a queue. Unlike a receive, that leaves the order and the receive counts of the others as they are.
+//! Messages as their queues store them.
 
 use bytes::Bytes;
-use cmq_admin::topics::{CopiesDone, CopyOrigin};
+use cmq_admin::topics::CopyOrigin;
+use cmq_engine::browse::{Place, Visited};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
-use cmq_engine::message::{DeliveryId, LaneId};
-use cmq_engine::outcome::Handled;
-use cmq_replication::runtime::browse::LookedUp;
-use cmq_replication::{GroupId, Reply, Request};
-use futures_util::future::join_all;
+use cmq_engine::message::DeliveryId;
+use cmq_replication::runtime::browse::{Filter, LookedUp, STEP_LOOKS_MAX, Walk};
 
+use crate::ClusterCore;
 use crate::origin::take_origin;
 use crate::reference::{Cursor, MessageRef};
-use crate::types::ServiceError;
-use crate::walk::{MessageQuery, SeenMessage, TOO_MANY_HOLES, TriageError};
-use crate::{ClusterCore, failure};
+use crate::walk::{MessageQuery, SeenMessage, TriageError};
 
 /// A message as its queue stores it.
 #[derive(Debug)]
@@ -36,19 +33,9 @@ impl StoredMessage {
         take_origin(&mut MessageHead::decode(&self.head).ok()?)
     }
 
-    /// In a FIFO queue, this stands for its group.
-    pub fn lane(&self) -> (GroupId, LaneId) {
-        (self.seen.reference.shard, self.seen.view.id.lane)
-    }
-
-    /// Makes the next steps leave out the rest of its FIFO group, which would overtake it.
-    pub fn skip_group(&self, progress: &mut CopiesDone) {
-        if let Some(mut cursor) = progress.cursor.as_deref().and_then(Cursor::decode)
-            && (cursor.shard, cursor.place.lane) == self.lane()
-        {
-            (cursor.place.lane, cursor.place.sequence) = (LaneId(cursor.place.lane.0 + 1), 0);
-            progress.cursor = Some(cursor.encode());
-        }
+    /// What a take needs of each.
+    pub fn seen(messages: &[Self]) -> Vec<SeenMessage> {
+        messages.iter().map(|message| message.seen.clone()).collect()
     }
 
     /// Its origin, if a subscription was the last to give it up.
@@ -69,20 +56,15 @@ impl ClusterCore {
         Ok((page.into_messages(), cursor))
     }
 
-    /// Discards messages whatever their state, which their ledger counts as removed. Returns how many were still there.
-    pub async fn discard_all(&self, messages: &[StoredMessage]) -> Result<usize, ServiceError> {
-        let references = Vec::from_iter(messages.iter().map(|message| message.seen.reference));
-        let remove = |MessageRef { shard, delivery }| self.remove(shard, delivery);
-        let outcomes = join_all(references.into_iter().map(remove)).await;
-        outcomes.into_iter().map(|handled| Ok(usize::from(handled? == Handled::Done))).sum()
-    }
-
-    /// Discards one message whatever its state, which its ledger counts as removed.
-    pub async fn remove(&self, shard: GroupId, message: DeliveryId) -> Result<Handled, ServiceError> {
-        match self.node.request(Request::Remove { shard, message }).await {
-            Reply::Handled(handled) => Ok(handled),
-            Reply::Refused(_) => Err(TOO_MANY_HOLES),
-            other => Err(failure(other)),
-        }
+    /// The message that a reference names, in its present state, without its body. It needs no permit for a walk.
+    pub async fn look_at(&self, reference: MessageRef) -> Result<Option<SeenMessage>, TriageError> {
+        let MessageRef { shard, delivery: id } = reference;
+        let (queue, from) = (id.queue.queue, Place { lane: id.lane, sequence: id.sequence });
+        let walk =
+            Walk { shard, queue, epoch: None, from, visited: Visited::STORED, filter: Filter::default() };
+        // If the message is gone, the walk finds its successor. A receive changes only the generation.
+        let found = self.node.browse(walk, 1, STEP_LOOKS_MAX).await?.found.pop();
+        let found = found.filter(|view| DeliveryId { generation: id.generation, ..view.id } == id);
+        Ok(found.map(|view| SeenMessage::new(shard, view, None)))
     }
 }

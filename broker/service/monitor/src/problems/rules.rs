@@ -228,7 +228,8 @@ impl Findings {
             self.add(ProblemKind::Expiring, subject, u64::MAX - left_ms, summary, rescue);
         }
         let removals = parts.iter().fold(Removals::default(), |sum, part| sum.plus(&part.removals));
-        // Somebody asked for the other removals, or they took only what was consumed.
+        let in_trash = parts.iter().map(|part| part.expired_in_trash).sum();
+        // Somebody asked for the other removals, or they took only what was consumed or removed before.
         for (cause, word) in [(RemovalCause::Expired, "expiry"), (RemovalCause::Corrupted, "corruption")] {
             let tally = removals.of(cause);
             if tally.messages > 0 && self.since(tally.latest_ms) < LOSS_SHOWN_MS {
@@ -236,7 +237,8 @@ impl Findings {
                     (count(tally.messages, "message"), duration(self.since(tally.latest_ms)));
                 let summary =
                     format!("{subject} has lost {messages} to {word} in all, the latest {ago} ago.");
-                let remedy = "Resend what is still needed. This is listed for a week after the latest loss.";
+                let way_back = way_back(subject, if cause == RemovalCause::Expired { in_trash } else { 0 });
+                let remedy = format!("{way_back} This is listed for a week after the latest loss.");
                 self.add(ProblemKind::Lost, subject, tally.latest_ms, summary, remedy);
             }
         }
@@ -329,6 +331,14 @@ impl Findings {
     pub(super) fn since(&self, stamp_ms: u64) -> u64 {
         self.now_ms.saturating_sub(stamp_ms)
     }
+}
+
+/// What to do about lost messages, of which the trash still has so many. No undo puts messages back into a topic.
+fn way_back(subject: &Subject, in_trash: u64) -> String {
+    if in_trash == 0 || subject.queue.is_none() && subject.subscription.is_none() {
+        return "Resend what is still needed.".into();
+    }
+    format!("Bring back the {in_trash} in the trash with `cmq undo {subject} --in expired`.")
 }
 
 /// Tells what the trash holds of each full disk.

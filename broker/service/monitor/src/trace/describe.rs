@@ -131,11 +131,12 @@ pub(super) fn summary(trace: &Trace, is_publish: bool, blocker: Option<String>) 
     let is_own = |event: &&Event| event.id.is_some() || event.publish_id.is_some();
     let mut text = match (&trace.locations[..], trace.events.iter().rfind(is_own)) {
         ([only], _) => format!("{subject} is {}.", whereabouts(only, blocker)),
-        ([], Some(Event { title, place, .. })) => {
+        ([], Some(last @ Event { title, place, .. })) => {
             let later = trace.events.last().filter(|last| !is_own(last));
             let later = later.map(|it| format!(" Later came \"{}\" for all of {}.", it.title, it.place));
             format!("It was not found in a queue. Its last known event is \"{title}\" in {place}.")
                 + &later.unwrap_or_default()
+                + &way_back(last).unwrap_or_default()
         }
         ([], None) => {
             "No message with this id was found, and this broker has no events of it. It may have been \
@@ -156,6 +157,15 @@ pub(super) fn summary(trace: &Trace, is_publish: bool, blocker: Option<String>) 
     text
 }
 
+/// How to find a message whose last event may have put it into the trash.
+fn way_back(last: &Event) -> Option<String> {
+    let queue = last.place.queue.as_ref()?;
+    let (_, lane) = [(Kind::Expired, "expired"), (Kind::Removed, "discarded")]
+        .into_iter()
+        .find(|(kind, _)| kind.name() == last.kind)?;
+    Some(format!(" The trash may still have it: cmq peek {queue} --in {lane}."))
+}
+
 fn whereabouts(
     Location { place, parked, message, holder, .. }: &Location,
     blocker: Option<String>,
@@ -168,6 +178,8 @@ fn whereabouts(
         MessageState::InFlight => "in flight",
         MessageState::Delayed => "delayed",
         MessageState::Deleted => "deleted",
+        MessageState::Expired => "expired",
+        MessageState::Discarded => "discarded",
     };
     let source = message
         .given_up

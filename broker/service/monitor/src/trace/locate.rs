@@ -310,5 +310,5 @@ pub(super) async fn in_flight(
 }
 
 fn walk(shard: GroupId, queue: QueueId, visited: Visited) -> Walk {
-    Walk { shard, queue, from: Place::FIRST, visited, filter: Filter::default() }
+    Walk { shard, queue, epoch: None, from: Place::FIRST, visited, filter: Filter::default() }
 }

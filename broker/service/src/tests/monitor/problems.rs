@@ -96,11 +96,14 @@ async fn a_backlog_is_named_before_it_expires_and_for_a_week_after() {
     );
     assert_eq!(stage.after(1).await[0], "The oldest message of orders expires in 24 hours.");
     let lost = stage.after(25).await;
+    let remedy = stage.list(20).await.problems.remove(0).remedy;
+    assert!(remedy.contains("the 5 in the trash with `cmq undo orders --in expired`"), "{remedy}");
     assert!(lost.len() == 1 && lost[0].starts_with("orders has lost 5 messages to expiry"), "{lost:?}");
 
     let stage = stage.restart().await;
     assert_eq!(kinds(&stage.list(20).await.problems), [ProblemKind::Lost]);
     assert_eq!(stage.after(6 * 24).await.len(), 1);
+    assert!(stage.list(20).await.problems[0].remedy.starts_with("Resend"));
     assert_eq!(stage.after(24).await, [""; 0]);
     stage.node.end().await;
 }

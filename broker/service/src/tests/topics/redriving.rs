@@ -123,7 +123,7 @@ async fn a_purge_of_parked_copies_counts_as_removed_and_a_replacement_does_not()
     publish(&service, "t", message(&large(0))).await.unwrap();
     let _dispatchers = dispatch::start(&service);
     until_given_up(&service, "t", 1).await;
-    service.triage().purge_parked(&*subscription(&service, "t", "q").await, everything()).await.unwrap();
+    service.triage().purge_parked(&subscription(&service, "t", "q").await, everything()).await.unwrap();
     assert_eq!(removed(&service, RemovalCause::Removed).await, 1);
 }
 
@@ -160,7 +160,7 @@ async fn a_redrive_uses_the_current_format() {
         change.await.unwrap();
         service
             .triage()
-            .redrive_parked(&*subscription(&service, name, "q").await, everything())
+            .redrive_parked(&subscription(&service, name, "q").await, everything())
             .await
             .unwrap();
 

@@ -432,3 +432,66 @@ async fn ten_thousand_deleted_queues_leave_a_bounded_trash() {
         .query(|driver| driver.shard_machines().map(|shard| shard.bodies()).sum::<u64>());
     assert_eq!(bodies.await.unwrap(), 0);
 }
+
+/// Sweeps, and returns the messages and the trash lanes of each entry.
+async fn swept(service: &Service) -> Vec<(u64, u64)> {
+    service.cores.triage.trash.sweep(&service.cores.triage).await.unwrap();
+    service.cluster().catch_up().await.unwrap();
+    let all = service.cores.cluster.replica.trash(|_| true).await.unwrap();
+    all.iter().map(|held| (held.messages, held.lane_messages)).collect()
+}
+
+/// Lets two messages of a new queue `orders` expire now.
+async fn expire_two(service: &Service) {
+    declare(service, "shop", "orders").await;
+    send(service, "orders", &["a", "b"]).await;
+    assert_eq!(swept(service).await, []);
+    service.advance_clock(96 * HOUR).await.unwrap();
+}
+
+#[tokio::test]
+async fn shards_keep_what_expires_for_the_undo_time() {
+    for (undo_time, kept) in [(HOUR, 1), (Duration::ZERO, 0)] {
+        let (service, _node) = start(undo_time, *ENGINE_VERSIONS.end()).await;
+        let cluster = &service.cores.cluster;
+        expire_two(&service).await;
+        let lanes = cluster.replica.trash_lanes().await.unwrap();
+        assert_eq!(lanes.len(), kept);
+        assert!(lanes.iter().all(|it| it.disk_bytes > 0 && it.excess_bytes == 0), "{lanes:?}");
+        service.advance_clock(HOUR).await.unwrap();
+        assert!(cluster.replica.trash_lanes().await.unwrap().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn an_entry_stays_for_its_trash_lanes_also_after_its_undo() {
+    for is_undone in [false, true] {
+        let (service, _node) = start_newest().await;
+        expire_two(&service).await;
+        if is_undone {
+            send(&service, "orders", &["c"]).await;
+        }
+        service.queues().purge_queue("orders").await.unwrap();
+        if is_undone {
+            service.triage().undo(listed(&service).await[0].id, None).await.unwrap();
+            assert_eq!(bodies(&service, "orders", 1).await, ["c"]);
+        }
+        for time in [DRAINED_ENTRY_STAYS, HOUR] {
+            assert_eq!(swept(&service).await, [(0, 2)]);
+            service.advance_clock(time).await.unwrap();
+        }
+        assert_eq!(swept(&service).await, []);
+    }
+}
+
+#[tokio::test]
+async fn emptying_the_trash_reaches_the_trash_lanes_of_an_undone_purge() {
+    let (service, _node) = start_newest().await;
+    expire_two(&service).await;
+    send(&service, "orders", &["c"]).await;
+    service.queues().purge_queue("orders").await.unwrap();
+    service.triage().undo(listed(&service).await[0].id, None).await.unwrap();
+    assert_eq!(bodies(&service, "orders", 1).await, ["c"]);
+    assert_eq!(service.triage().erase_trash(None).await.unwrap().messages, 2);
+    assert_eq!(swept(&service).await, [(0, 0)]);
+}

@@ -37,6 +37,13 @@ pub(crate) fn decode(head: &[u8], record: &Bytes) -> Result<(Publication, Vec<Qu
     Ok((message, subscriptions))
 }
 
+impl Publication {
+    /// The body, the subject and the attributes in a message of a FIFO topic's queue. None: it cannot be read.
+    pub fn of_record(record: &Bytes) -> Option<Self> {
+        decode(&MessageHead::default().encode(), record).ok().map(|(message, _)| message)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use cmq_engine::head::{Attribute, AttributeValue};

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use cmq_cluster::replica::TrashUsage;
 use cmq_cluster::types::ServiceError;
-use cmq_cluster::walk::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, StoredMessage, TriageError};
+use cmq_cluster::walk::{BodyPart, MessageQuery, StoredMessage, TriageError};
 use cmq_engine::browse::Visited;
-use cmq_engine::catalogue::Role;
+use cmq_engine::catalogue::{QueueEntry, Role};
+use cmq_engine::limits::TAKE_MESSAGES_MAX;
 use cmq_topics::copy::{MessageCopy, Source};
 use cmq_topics::{MessageKind, Subscription};
 use tokio::time::sleep;
@@ -77,18 +78,23 @@ impl Triage<'_> {
         self.cluster().catch_up().await?;
         // Copies in flight were waiting for a retry, and must keep their place in the order.
         let visited = Visited { delayed: false, ..Visited::STORED };
-        let query = MessageQuery { visited, body: BodyPart::Whole, ..MessageQuery::all(PAGE_MESSAGES_MAX) };
+        let query = MessageQuery { visited, body: BodyPart::Whole, ..MessageQuery::all(TAKE_MESSAGES_MAX) };
         let (mut page, _) = self.core.cluster.stored_messages(&held.entry.queue, query).await?;
         page.retain(|message| message.body().is_some());
+        self.resend_copies(&held.entry.queue, subscription, &page).await
+    }
+
+    /// Sends copies to the outbox of a subscription, and then deletes them. Returns how many were still there.
+    pub(crate) async fn resend_copies(
+        self,
+        from: &QueueEntry,
+        subscription: &Subscription,
+        page: &[StoredMessage],
+    ) -> Result<usize, TriageError> {
         let render = |message: &StoredMessage| {
-            let (body, source) = (message.body()?, Source::unordered(held.entry.queue.id, message.seen.id));
-            let copy = match held.entry.queue.parks_for() {
-                Some(_) => MessageCopy::from_given_up(&message.head, body)?.0,
-                None => MessageCopy::from_outbox(&message.head, body, source)?,
-            };
-            // A request to confirm the old subscription means nothing to the new one.
+            let copy = copy_in(from, message)?;
+            // A request to confirm a subscription has lost its meaning.
             matches!(copy.message.kind, MessageKind::Raw | MessageKind::Envelope).then(|| {
-                let copy = MessageCopy { source: Some(source), ..copy };
                 self.core.topics.in_current_format(subscription, copy, message.seen.view.slot.sent_ms)
             })
         };
@@ -96,6 +102,16 @@ impl Triage<'_> {
         if !copies.is_empty() {
             self.return_to_outbox(subscription, &copies).await?;
         }
-        self.core.cluster.finish_moves(&page).await
+        self.core.cluster.finish_moves(page).await
     }
+}
+
+/// The copy that a message of an outbox or of parked copies is. None: it cannot be read.
+pub(crate) fn copy_in(queue: &QueueEntry, message: &StoredMessage) -> Option<MessageCopy> {
+    let (body, source) = (message.body()?, Source::unordered(queue.id, message.seen.id));
+    let copy = match queue.parks_for() {
+        Some(_) => MessageCopy::from_given_up(&message.head, body)?.0,
+        None => MessageCopy::from_outbox(&message.head, body, source)?,
+    };
+    Some(MessageCopy { source: Some(source), ..copy })
 }

@@ -3,6 +3,8 @@
 //! The namespace that has most of what is short gives up the entry that is worth least, until the rest fits. An entry then stays after
 //! all if the others have made enough room.
 
+pub(super) mod lanes;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

@@ -55,7 +55,7 @@ impl Triage<'_> {
         let core = self.core.clone();
         run_to_end(async move {
             let _alone = match team {
-                Some(team) => Some(core.trash.admit_undo(&core, &team, &held, undone.restored).await?),
+                Some(team) => Some(core.trash.admit_undo(&core, &team, Some(&held), undone.restored).await?),
                 None => None,
             };
             let Undone { name, messages, restored, .. } = &undone;
@@ -112,19 +112,19 @@ impl Triage<'_> {
 
 impl TrashKeeper {
     /// Checks a team's quotas by what it stores at this moment, and keeps other undos waiting until the guard is dropped. The trash counts
-    /// toward no quota, so a team could otherwise store any amount by turns of purges and undos.
-    async fn admit_undo(
+    /// toward no quota, so a team could otherwise store any amount by turns of purges and undos. A step of a move has no `entry`.
+    pub(crate) async fn admit_undo(
         &self,
         core: &TriageCore,
         team: &str,
-        held: &TrashUsage,
+        entry: Option<&TrashUsage>,
         adds_queue: bool,
     ) -> Result<MutexGuard<'_, ()>, ServiceError> {
         let alone = self.undoing.lock().await;
         if adds_queue {
             core.queues.quotas.admit_queue(team, core.cluster.directory.queues_charged_to(team))?;
         }
-        if held.entry.returns_to.is_none() {
+        if entry.is_none_or(|held| held.entry.returns_to.is_none()) {
             core.cluster.catch_up().await?;
             // Shards count what returns to a queue, but do not know where the copies of a subscription go.
             let copies = core

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cmq_engine::browse::MessageState;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, VisibilityChange};
@@ -10,7 +11,7 @@ use cmq_replication::{GroupId, Reply};
 
 use crate::history::{
     Action, EPOCH_MS, History, KnownQueue, Meant, Observations, Operation, OperationId, Origin, QueueNumber,
-    SentMessage, origin_of,
+    SentMessage, origin_of, verdict,
 };
 
 /// What rounding to milliseconds may add up to.
@@ -124,7 +125,9 @@ pub(super) struct Index<'a> {
     pub(super) acknowledged: Vec<Acknowledged>,
     /// Deletes, and removals by an operator.
     pub(super) attempts: BTreeMap<MessageKey, Vec<Attempt>>,
+    /// Discards and erasures.
     pub(super) removals: Vec<Operated>,
+    pub(super) undos: Vec<Operated>,
     pub(super) returns: BTreeMap<MessageKey, Vec<Operated>>,
     /// Changes of the time for which a delivery hides its message.
     pub(super) changes: BTreeMap<MessageKey, Vec<Change>>,
@@ -132,7 +135,7 @@ pub(super) struct Index<'a> {
     pub(super) by_attempt: BTreeMap<(QueueNumber, u64), Attempted>,
     /// Messages of receives that repeated others.
     pub(super) repeated: Vec<Handed<'a>>,
-    /// Redrives, of whole queues or one message, that may have happened.
+    /// Redrives, of whole queues or one message, that may have happened. An undo begins a new life too, and counts as one.
     pub(super) redrives: Vec<Order>,
     /// Purges and rewinds that may have happened.
     pub(super) purges: Vec<Order>,
@@ -200,6 +203,7 @@ impl<'a> Index<'a> {
             acknowledged: Vec::new(),
             attempts: BTreeMap::new(),
             removals: Vec::new(),
+            undos: Vec::new(),
             returns: BTreeMap::new(),
             changes: BTreeMap::new(),
             by_attempt: BTreeMap::new(),
@@ -315,17 +319,26 @@ impl<'a> Index<'a> {
             }
             // A bound was in the way.
             (Action::RemoveOne(_) | Action::ReturnOne(_), Some(Reply::Refused(_))) => {}
-            (Action::RemoveOne(meant) | Action::ReturnOne(meant), reply) => {
-                let verdict = match reply {
-                    Some(Reply::Handled(verdict)) => Some(*verdict),
-                    _ => None,
-                };
+            (
+                Action::RemoveOne(meant)
+                | Action::EraseOne(meant)
+                | Action::UndoOne(meant, _)
+                | Action::ReturnOne(meant),
+                reply,
+            ) => {
+                let verdict = reply.as_ref().and_then(verdict);
                 let operated = Operated { operation: id, meant: *meant, verdict, asked_us, answered_us };
                 let key = key(meant.shard, &meant.message);
                 if matches!(action, Action::ReturnOne(_)) {
                     return self.returns.entry(key).or_default().push(operated);
                 }
+                if matches!(action, Action::UndoOne(..)) {
+                    self.redrives.push(order(meant.queue, operation));
+                    return self.undos.push(operated);
+                }
                 self.removals.push(operated);
+                // A place in the rewind history may be that of another message by the time of a rewind.
+                let verdict = verdict.filter(|_| meant.state != MessageState::Deleted);
                 self.attempts.entry(key).or_default().push(Attempt {
                     operation: id,
                     place: 0,

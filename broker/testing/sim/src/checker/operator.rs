@@ -4,6 +4,7 @@ use cmq_engine::outcome::Handled;
 
 use super::index::{Attempt, BodyKey, Handed, Index, MessageKey, Operated};
 use crate::finding::{Finding, Verdict};
+use crate::history::Action;
 
 pub(super) fn check(index: &Index<'_>) -> Verdict {
     for removal in &index.removals {
@@ -34,17 +35,33 @@ pub(super) fn may_have_ended_delay(index: &Index<'_>, handed: &Handed<'_>) -> bo
     })
 }
 
-/// What was removed does not come out again, in no queue; but by a rewind.
+/// Whether an undo may have taken a discarded message back before a delivery.
+fn may_be_undone(index: &Index<'_>, removal: &Operated, handed: &Handed<'_>) -> bool {
+    let undoes = |undo: &Operated| {
+        (undo.meant.shard.0, undo.meant.body) == handed.body_key()
+            && undo.may_be_done()
+            && undo.asked_us < handed.answered_us
+    };
+    matches!(index.history.operation(removal.operation).action, Action::RemoveOne(_))
+        && index.undos.iter().any(undoes)
+}
+
+/// What was removed does not come out again, in no queue; but by an undo, or before engine version 6 by a rewind.
 fn check_removal(index: &Index<'_>, removal: &Operated) -> Verdict {
     let meant = removal.meant;
-    if removal.verdict == Some(Handled::Done) && !index.queue(meant.queue).keeps_deleted() {
+    if removal.verdict == Some(Handled::Done)
+        && (meant.is_by_take || !index.queue(meant.queue).keeps_deleted())
+    {
         let handed = index.of_body(&(meant.shard.0, meant.body));
-        if let Some(later) = handed.iter().find(|one| one.asked_us > removal.answered_us) {
+        let is_later =
+            |one: &&Handed<'_>| one.asked_us > removal.answered_us && !may_be_undone(index, removal, one);
+        if let Some(later) = handed.iter().find(is_later) {
             return Err(Finding::new("nothing removed comes back", format!("{removal:?}, {later:?}")));
         }
     }
     let delivery = current(index, &super::index::key(meant.shard, &meant.message), removal);
     if let Some(delivery) = delivery.filter(|_| removal.verdict == Some(Handled::Missing))
+        && delivery.delivery.body == meant.body
         && is_alone(index, &delivery.key(), removal)
     {
         return Err(Finding::new("what is there can be removed", format!("{removal:?} of {delivery:?}")));

@@ -73,9 +73,11 @@ fn is_deleted(index: &Index<'_>, one: &Handed<'_>, by_us: u64) -> bool {
     index.attempts(&one.key()).iter().any(|attempt| attempt.answered_us < by_us && is_done(attempt.verdict))
 }
 
-/// Whether an operator met the message of a delivery in another queue. It got there by a rewind and by receives whose answers were lost.
-fn is_removed_elsewhere(index: &Index<'_>, one: &Handed<'_>) -> bool {
-    removals(index, one.body_key()).any(|removal| removal.meant.queue != one.queue)
+/// Whether an operator may have put the message of a delivery out of reach: into the trash, or by meeting it in another queue. It got
+/// there by a rewind and by receives whose answers were lost.
+fn may_be_out_of_reach(index: &Index<'_>, one: &Handed<'_>) -> bool {
+    removals(index, one.body_key())
+        .any(|removal| index.observations.has_trash_lanes || removal.meant.queue != one.queue)
 }
 
 /// In the end of a whole run every message that was deleted before a rewind which reaches it came out again, where nothing
@@ -84,7 +86,7 @@ pub(super) fn check_all_came_back(index: &Index<'_>) -> Verdict {
     for handed in index.by_body.values() {
         // What moved away does not come back.
         let is_moved = handed.iter().any(|one| !index.queue(one.queue).keeps_all());
-        let Some(first) = handed.first().filter(|first| !is_moved && !is_removed_elsewhere(index, first))
+        let Some(first) = handed.first().filter(|first| !is_moved && !may_be_out_of_reach(index, first))
         else {
             continue;
         };
@@ -120,7 +122,7 @@ fn check_count(index: &Index<'_>, queue: QueueNumber, counted: u64) -> Verdict {
             possible += u64::from(handed.iter().any(|one| may_be_deleted(index, &one.key(), rest_us)));
             let comes_later = handed.iter().any(|one| one.answered_us >= rest_us);
             let stays =
-                |one: &Handed<'_>| is_deleted(index, one, rest_us) && !is_removed_elsewhere(index, one);
+                |one: &Handed<'_>| is_deleted(index, one, rest_us) && !may_be_out_of_reach(index, one);
             let is_certain = !comes_later && last.is_some_and(stays);
             certain += u64::from(is_certain);
         }
@@ -128,6 +130,7 @@ fn check_count(index: &Index<'_>, queue: QueueNumber, counted: u64) -> Verdict {
     // What was never handed out is in no answer.
     let untouched = index.removals.iter().filter(|removal| {
         removal.meant.queue == queue
+            && !removal.meant.is_by_take
             && removal.may_be_done()
             && removal.asked_us < rest_us
             && !index.by_body.contains_key(&(removal.meant.shard.0, removal.meant.body))

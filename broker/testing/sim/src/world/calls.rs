@@ -50,7 +50,10 @@ impl World {
                 Some(order.unwrap_or_else(|| self.clients.next(&mut self.history, self.now_us)))
             }
             Phase::Drain => self.clients.drain(&self.undrained),
-            Phase::Forgetting => self.keeping().map(|queue| turn_off_rewinding(queue, &self.history)),
+            Phase::Forgetting => self
+                .keeping()
+                .map(|queue| turn_off_rewinding(queue, &self.history))
+                .or_else(|| self.drop_trash()),
             Phase::Closing => self.finish_closing(),
             Phase::Calm => None,
         }

@@ -53,6 +53,7 @@ impl World {
         self.check_leads()?;
         self.check_all_answered()?;
         self.check_bodies()?;
+        self.check_trash()?;
         self.history.rest_us = Some(self.now_us);
         let stored = self.stored()?;
         let drained = self.drain()?;
@@ -65,6 +66,7 @@ impl World {
         self.run_until("closed queues are deleted", |world| !has_closing(world))?;
         self.phase = Phase::Forgetting;
         self.run_until("rewinding is off", |world| world.keeping().is_none())?;
+        self.run_until("the trash is dropped", |world| world.drop_trash().is_none())?;
         self.phase = Phase::Calm;
         self.run_for(CHECKPOINT_US)?;
         self.come_level()?;

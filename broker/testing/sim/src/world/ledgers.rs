@@ -54,8 +54,8 @@ impl World {
     /// No more messages are counted as discarded than operators have asked for.
     pub(super) fn check_discards(&self) -> Verdict {
         let operations = self.history.operations.iter();
-        let asked =
-            operations.filter(|operation| matches!(operation.action, Action::RemoveOne(_))).count() as u64;
+        let removes = |action: &&Action| matches!(action, Action::RemoveOne(_) | Action::EraseOne(_));
+        let asked = operations.map(|operation| &operation.action).filter(removes).count() as u64;
         for driver in self.drivers() {
             let counted: u64 = driver
                 .shard_machines()

@@ -1,4 +1,4 @@
-//! What operators do: they look at messages and remove or return single ones, and declare queues no more.
+//! What operators do: they look at messages and remove, erase or return single ones, and declare queues no more.
 
 use cmq_engine::browse::{BrowseBounds, MessageState, MessageView, Place, Visited};
 use cmq_engine::catalogue::DeletionPolicy;
@@ -12,11 +12,11 @@ use cmq_replication::{GroupId, NodeId, Reply};
 
 use super::World;
 use super::node::Node;
+use super::trash::has_trash_lanes;
 use crate::finding::{Finding, Verdict};
-use crate::history::{Action, KnownQueue, Meant, Operation, OperationId, QueueNumber};
+use crate::history::{Action, KnownQueue, Meant, Operation, OperationId, QueueNumber, verdict};
 use crate::plan::pick;
 
-const ALL: Visited = Visited::STORED;
 /// Time for which a queue that was closed is looked at all the time, microseconds.
 const SOON_US: u64 = 200_000;
 /// Messages that one look shows.
@@ -34,6 +34,7 @@ impl World {
             return Some(action);
         }
         match self.rng.u32(..1_000) {
+            0..4 if self.drivers().flat_map(Driver::shard_machines).any(has_trash_lanes) => self.erase(),
             0..10 => self.mean().map(Action::RemoveOne),
             10..20 => self.mean().map(Action::ReturnOne),
             20..28 => {
@@ -45,8 +46,19 @@ impl World {
             }
             28..100 => self.finish_closing(),
             100..112 if self.plan.has_redrives => self.redrive(),
+            112..140 if self.plan.has_redrives => self.undo(),
             _ => None,
         }
+    }
+
+    /// Erases a message from any place. Every other time it is one of a queue that can be rewound, if the run has one.
+    fn erase(&mut self) -> Option<Action> {
+        let mut queues = self.history.queues_where(|queue| queue.is_live() && queue.keeps_deleted());
+        if queues.is_empty() || self.rng.bool() {
+            queues = self.history.queues_where(KnownQueue::is_live);
+        }
+        let queue = *pick(&mut self.rng, &queues);
+        self.mean_of(queue, Visited::ALL).filter(|meant| meant.is_by_take).map(Action::EraseOne)
     }
 
     /// Sends dead letters back, or ends that.
@@ -56,7 +68,7 @@ impl World {
         match self.rng.u8(..8) {
             0 => Some(Action::StopRedrive(queue)),
             1..5 => Some(Action::Redrive(queue)),
-            _ => self.mean_of(queue).map(Action::RedriveOne),
+            _ => self.mean_of(queue, Visited::STORED).map(Action::RedriveOne),
         }
     }
 
@@ -71,17 +83,18 @@ impl World {
         }
         let queues = self.history.queues_where(KnownQueue::is_live);
         let queue = *pick(&mut self.rng, &queues);
-        self.mean_of(queue)
+        self.mean_of(queue, Visited::STORED)
     }
 
     /// One of the messages of a queue, as a look shows it.
-    fn mean_of(&mut self, queue: QueueNumber) -> Option<Meant> {
+    pub(super) fn mean_of(&mut self, queue: QueueNumber, visited: Visited) -> Option<Meant> {
         let shard = GroupId(self.rng.u16(1..=self.shards));
         let walk = Walk {
             shard,
             queue: self.history.queues[queue].id?,
+            epoch: None,
             from: Place::FIRST,
-            visited: ALL,
+            visited,
             filter: Filter::default(),
         };
         let node = self.nodes.iter().find(|node| node.serves(shard))?;
@@ -89,8 +102,10 @@ impl World {
         if seen.is_empty() {
             return None;
         }
+        let is_by_take =
+            node.driver()?.shard_machines().nth(usize::from(shard.0) - 1).is_some_and(has_trash_lanes);
         let one = &seen[self.rng.usize(..seen.len())];
-        Some(Meant { queue, shard, message: one.id, body: one.slot.body })
+        Some(Meant { queue, shard, message: one.id, body: one.slot.body, state: one.state, is_by_take })
     }
 
     /// Deletion of a closed queue, where one is empty on every shard.
@@ -168,7 +183,7 @@ impl World {
     /// A message that was returned is ready when that is answered, or was handed out again.
     pub(super) fn check_returned(&mut self, node: NodeId, id: OperationId, reply: &Reply) {
         let Action::ReturnOne(meant) = self.history.operation(id).action else { return };
-        if *reply != Reply::Handled(Handled::Done) {
+        if !is_done(reply) {
             return;
         }
         // The receiver may have hidden it again right after that. Another node may even have answered that first.
@@ -185,8 +200,14 @@ impl World {
         }
         let DeliveryId { queue, lane, sequence, .. } = meant.message;
         let from = Place { lane, sequence };
-        let walk =
-            Walk { shard: meant.shard, queue: queue.queue, from, visited: ALL, filter: Filter::default() };
+        let walk = Walk {
+            shard: meant.shard,
+            queue: queue.queue,
+            epoch: None,
+            from,
+            visited: Visited::STORED,
+            filter: Filter::default(),
+        };
         let seen = look(self.node(node), &walk, 1);
         let hidden = seen.first().filter(|one| one.id == meant.message && one.state != MessageState::Ready);
         if let Some(hidden) = hidden.filter(|one| !awaits_confirmation(self.node(node), one)) {
@@ -194,6 +215,11 @@ impl World {
             self.find("a returned message is ready at once", detail);
         }
     }
+}
+
+/// Whether a reply says that the one message was handled as the operator asked.
+pub(super) fn is_done(reply: &Reply) -> bool {
+    verdict(reply) == Some(Handled::Done)
 }
 
 /// Whether the last receive of a message is unconfirmed. The next receive then hides it again, and starts no delivery.

@@ -4,12 +4,14 @@ use bytes::Bytes;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, Owner, PutMode, Realm};
 use cmq_engine::command::{self, NewMessage};
+use cmq_engine::message::DeliveryId;
 use cmq_engine::shard::RedriveProgress;
+use cmq_engine::take::{Chosen, Fate};
 use cmq_replication::bodies::body::Message;
 use cmq_replication::deduplication::in_scope;
 use cmq_replication::{GroupId, Receive, Request};
 
-use crate::history::{Action, History, KnownQueue, OperationId, Origin, SentMessage, body, head};
+use crate::history::{Action, History, KnownQueue, Meant, OperationId, Origin, SentMessage, body, head};
 
 /// Who declares a queue; None: nobody.
 fn owner(queue: &KnownQueue) -> Option<Owner> {
@@ -56,6 +58,12 @@ fn new_message(origin: Origin, message: &SentMessage, kind: QueueKind) -> (NewMe
         },
     };
     (new, head.map_or_else(|| text.clone(), |head| Message::with_head(&head, &text)))
+}
+
+fn take(meant: &Meant, fate: Fate, group: Option<Box<str>>) -> Request {
+    let DeliveryId { queue, lane, sequence, generation } = meant.message;
+    let messages = vec![Chosen { lane, sequence, generation, body: meant.body, group }];
+    Request::Take { shard: meant.shard, queue, fate, messages }
 }
 
 /// What is put to the node. `progress` is what the node knows of the latest redrive of a queue.
@@ -123,6 +131,12 @@ pub(super) fn request(
         Action::ChangeVisibility { shard, changes, stale } => {
             Request::ChangeVisibility { shard: *shard, deliveries: changes.clone(), stale: *stale }
         }
+        Action::RemoveOne(meant) if meant.is_by_take => take(meant, Fate::Discard, None),
+        Action::ReturnOne(meant) if meant.is_by_take => take(meant, Fate::MakeReady, None),
+        Action::RedriveOne(meant) if meant.is_by_take => take(meant, Fate::Move(None), None),
+        Action::EraseOne(meant) => take(meant, Fate::Erase, None),
+        Action::UndoOne(meant, group) => take(meant, Fate::Move(Some(number(meant.queue))), group.clone()),
+        Action::DropTrash { shard, end } => Request::Remove { shard: *shard, message: *end },
         Action::RedriveOne(meant) => {
             Request::Redrive { shard: meant.shard, message: meant.message, target: None }
         }

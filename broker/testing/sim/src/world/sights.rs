@@ -1,9 +1,10 @@
 //! What is counted of calls and answers.
 
-use cmq_engine::outcome::{Deleted, Handled, Refusal, VisibilityChange};
+use cmq_engine::outcome::{Deleted, Refusal, VisibilityChange};
 use cmq_replication::Reply;
 
 use super::World;
+use super::operator::is_done;
 use crate::history::{Action, HandleSource, OperationId};
 use crate::tally::{Deed, Sight};
 
@@ -65,6 +66,9 @@ impl World {
             Action::Purge(_) => deeds.push(Deed::Purge),
             Action::Rewind { .. } => deeds.push(Deed::Rewind),
             Action::RemoveOne(_) => deeds.push(Deed::RemoveOne),
+            Action::EraseOne(_) => deeds.push(Deed::EraseOne),
+            Action::UndoOne(..) => deeds.push(Deed::UndoOne),
+            Action::DropTrash { .. } => deeds.push(Deed::DropTrash),
             Action::ReturnOne(_) => deeds.push(Deed::ReturnOne),
             Action::ChangeVisibility { .. } => deeds.push(Deed::ChangeVisibility),
             Action::RedriveOne(_) => deeds.push(Deed::RedriveOne),
@@ -102,8 +106,10 @@ impl World {
             (Reply::VisibilityChanged(verdicts), _) if verdicts.contains(&VisibilityChange::Done) => {
                 self.tally.sight(Sight::Changed);
             }
-            (Reply::Handled(Handled::Done), Action::RemoveOne(_)) => self.tally.sight(Sight::Removed),
-            (Reply::Handled(Handled::Done), Action::ReturnOne(_)) => self.tally.sight(Sight::Returned),
+            (_, Action::RemoveOne(_)) if is_done(reply) => self.tally.sight(Sight::Removed),
+            (_, Action::EraseOne(_)) if is_done(reply) => self.tally.sight(Sight::Erased),
+            (_, Action::UndoOne(..)) if is_done(reply) => self.tally.sight(Sight::Undone),
+            (_, Action::ReturnOne(_)) if is_done(reply) => self.tally.sight(Sight::Returned),
             (Reply::Refused(Refusal::MemoryFull), _) => self.tally.sight(Sight::MemoryFull),
             (Reply::Refused(Refusal::QueueClosed), _) => self.tally.sight(Sight::Closed),
             (Reply::Catalogue(Ok(_)), Action::DeleteClosed { .. }) => self.tally.sight(Sight::ClosedGone),

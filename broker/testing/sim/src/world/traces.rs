@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use cmq_engine::attributes::QueueId;
+use cmq_engine::browse::MessageState;
 use cmq_engine::message::{BodyRef, DeliveryId};
-use cmq_engine::outcome::{Deleted, Handled, VisibilityChange};
+use cmq_engine::outcome::{Deleted, VisibilityChange};
 use cmq_engine::trace::{Event, Step};
 use cmq_replication::trace::Report;
 use cmq_replication::{GroupId, NodeId, Reply};
 
 use super::World;
+use super::operator::is_done;
 use crate::finding::{Finding, Verdict};
 use crate::history::{Action, History, Operation};
 
@@ -37,6 +39,7 @@ enum Fact {
     Removed(BodyRef),
     MadeReady(BodyRef),
     Redriven(BodyRef),
+    Undone(BodyRef),
 }
 
 impl World {
@@ -49,8 +52,8 @@ impl World {
                     queues.iter().for_each(|queue| _ = own.after_ms.entry(queue.id).or_insert(after_ms));
                 }
                 Report::Applied { shard, index, mut events, .. } => {
-                    // Only a replica whose catalogue lacks the source reports a move so.
-                    events.retain(|event| !matches!(event.step, Step::MovedIn(_)));
+                    // Only a replica whose catalogue lacks the source reports a move from another queue so.
+                    events.retain(|event| !matches!(event.step, Step::MovedIn(from) if from != event.queue));
                     own.entries.insert((shard, index), events);
                 }
                 Report::Skipped { from_ms, to_ms } => own.skipped.push((from_ms, to_ms)),
@@ -136,6 +139,7 @@ fn check_lives(events: &[(GroupId, &Event)]) -> Verdict {
         let is_leased =
             matches!(before.step, Step::Received(..) | Step::Hidden(_, 1..) | Step::Released(_, false));
         let is_possible = match (before.step, event.step) {
+            (before, Step::MovedIn(_)) => matches!(before, Step::Expired | Step::Removed),
             (Step::Expired, _) | (_, Step::Sent(_)) => false,
             // A receive that is repeated by its attempt id.
             (Step::Received(one, _) | Step::Hidden(one, _), Step::Received(other, _)) if one == other => true,
@@ -179,6 +183,7 @@ fn fact(event: &Event) -> Option<Fact> {
         Step::Removed => Fact::Removed(body),
         Step::MadeReady => Fact::MadeReady(body),
         Step::Redriven(_) => Fact::Redriven(body),
+        Step::MovedIn(_) => Fact::Undone(body),
         _ => return None,
     })
 }
@@ -208,9 +213,15 @@ fn told(history: &History, operation: &Operation) -> Vec<(GroupId, QueueId, Fact
                 changes.iter().zip(verdicts).filter(|(_, verdict)| **verdict == VisibilityChange::Done);
             done.map(|((id, for_ms), _)| (*shard, id.queue.queue, Fact::Hidden(*id, *for_ms))).collect()
         }
-        (action, Some(Reply::Handled(Handled::Done))) => {
+        (action, Some(reply)) if is_done(reply) => {
             let (meant, fact) = match action {
                 Action::RemoveOne(meant) => (meant, Fact::Removed(meant.body)),
+                Action::EraseOne(meant)
+                    if !matches!(meant.state, MessageState::Deleted | MessageState::Trashed { .. }) =>
+                {
+                    (meant, Fact::Removed(meant.body))
+                }
+                Action::UndoOne(meant, _) => (meant, Fact::Undone(meant.body)),
                 Action::ReturnOne(meant) => (meant, Fact::MadeReady(meant.body)),
                 Action::RedriveOne(meant) => (meant, Fact::Redriven(meant.body)),
                 _ => return Vec::new(),

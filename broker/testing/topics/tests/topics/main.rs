@@ -1,6 +1,6 @@
 //! Topics in the simulator: the production service, dispatchers and push loop on tokio's paused clock, over real drivers with the disk
-//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `backups`, `bounds`, `schedules` and `trash`
-//! have runs of their own.
+//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `backups`, `bounds`, `expiry`, `schedules`
+//! and `trash` have runs of their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
@@ -11,6 +11,7 @@ mod checker;
 mod cluster;
 mod consumer;
 mod endpoint;
+mod expiry;
 mod history;
 mod plan;
 mod process;

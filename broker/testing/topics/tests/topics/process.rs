@@ -1,16 +1,19 @@
 //! A broker process: a driver on its disk, the service, and the dispatchers.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cmq_cluster::Rules;
 use cmq_replication::driver::Config;
+use cmq_replication::log::keys::KeyPrefix;
 use cmq_replication::runtime::simulated::SimulatedNode;
 use cmq_replication::runtime::{NodeHandle, Outgoing, Outlets};
 use cmq_service::{Feed, Service};
 use cmq_sim::disk::SimDisk;
 use cmq_storage::options::RESERVE_BYTES;
+use cmq_storage::{Batch, Tree, Write};
 use cmq_topics::PushSettings;
 use fastrand::Rng;
 use tokio::sync::{Notify, watch};
@@ -27,6 +30,31 @@ const SHRUNK_BYTES: u64 = 8 << 10;
 /// A volume above its reserve, of which the messages of one purge take more than half.
 const HALF_FULL_BYTES: u64 = 2 << 10;
 
+/// A volume whose free space follows the bodies that are written and deleted. It forgets nothing in a crash.
+#[derive(Default)]
+struct SmallVolume {
+    /// Above the reserve.
+    bytes: u64,
+    used_bytes: u64,
+    bodies: BTreeMap<Vec<u8>, u64>,
+}
+
+impl SmallVolume {
+    fn write(&mut self, batch: &Batch) {
+        for write in &batch.writes {
+            let replaced = match write {
+                Write::Put(Tree::Log, key, body) if KeyPrefix::body_of(key).is_some() => {
+                    self.used_bytes += body.len() as u64;
+                    self.bodies.insert(key.to_vec(), body.len() as u64)
+                }
+                Write::Delete(Tree::Log, key) => self.bodies.remove(&key[..]),
+                _ => None,
+            };
+            self.used_bytes -= replaced.unwrap_or(0);
+        }
+    }
+}
+
 /// What outlives the processes of a node.
 #[derive(Default)]
 pub(crate) struct Machine {
@@ -37,6 +65,7 @@ pub(crate) struct Machine {
     is_shrunk: AtomicBool,
     /// Whether the volume has only [`HALF_FULL_BYTES`].
     pub(crate) is_half_full: AtomicBool,
+    small_volume: Mutex<Option<SmallVolume>>,
     /// A batch has gone to the disk.
     pub(crate) writes: Notify,
     has_low_bounds: bool,
@@ -56,6 +85,11 @@ impl Machine {
         self.is_shrunk.store(is_shrunk, Ordering::Relaxed);
     }
 
+    /// Gives it a volume that bodies can fill, with so many bytes above the reserve.
+    pub(crate) fn use_small_volume(&self, bytes: u64) {
+        *self.small_volume.lock().unwrap() = Some(SmallVolume { bytes, ..SmallVolume::default() });
+    }
+
     pub(crate) fn throttle(&self, bytes_per_ms: usize) {
         self.bytes_per_ms.store(bytes_per_ms, Ordering::Relaxed);
     }
@@ -73,8 +107,10 @@ impl Machine {
     }
 
     /// Free bytes, and bytes in all.
-    fn space(&self) -> (u64, u64) {
-        if self.is_full.load(Ordering::Relaxed) {
+    pub(crate) fn space(&self) -> (u64, u64) {
+        if let Some(volume) = &*self.small_volume.lock().unwrap() {
+            (RESERVE_BYTES + volume.bytes - volume.used_bytes, RESERVE_BYTES + volume.bytes)
+        } else if self.is_full.load(Ordering::Relaxed) {
             let is_small = self.is_half_full.load(Ordering::Relaxed);
             (RESERVE_BYTES - 1, if is_small { RESERVE_BYTES + HALF_FULL_BYTES } else { VOLUME_BYTES })
         } else if self.is_shrunk.load(Ordering::Relaxed) {
@@ -135,6 +171,9 @@ async fn turn(mut node: SimulatedNode, machine: Arc<Machine>, mut rng: Rng) {
         let writing = node.turn(free_bytes >= RESERVE_BYTES).unwrap().map(|(batch, is_synced)| {
             let number = batch.number;
             delay_ms = machine.charge(batch.bytes());
+            if let Some(volume) = &mut *machine.small_volume.lock().unwrap() {
+                volume.write(&batch);
+            }
             machine.disk.submit(batch);
             machine.writes.notify_waiters();
             (number, is_synced)

@@ -66,6 +66,10 @@ impl Queue {
         self.change(AttributesPatch { max_messages, max_message_bytes, ..AttributesPatch::default() }).await;
     }
 
+    pub(crate) async fn retain_for(&self, seconds: u32) {
+        self.change(AttributesPatch { retention_seconds: Some(seconds), ..AttributesPatch::default() }).await;
+    }
+
     pub(crate) async fn bind(&self, dead_letter_queue: String) {
         let rule = DeadLetterRule::MaxReceiveCount(RECEIVES_MAX);
         let dead_letter = DeadLetterChange::Bind { queue: dead_letter_queue.into(), rule };

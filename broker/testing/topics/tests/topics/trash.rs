@@ -368,7 +368,7 @@ fn number_of(message: &ReceivedMessage) -> u64 {
     str::from_utf8(&message.body).unwrap().parse().unwrap()
 }
 
-fn require(holds: bool, rule: &'static str, detail: impl FnOnce() -> String) -> Verdict {
+pub(crate) fn require(holds: bool, rule: &'static str, detail: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(Finding::new(rule, detail())) }
 }
 

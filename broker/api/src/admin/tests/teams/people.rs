@@ -17,19 +17,22 @@ const ROWS: [(Option<Role>, &str); 5] = [
         Some(Role::View),
         "listQueues getQueue getTotals listQuotas getHistory listBlockedGroups getRedrive listTrash listSchedules getSchedules \
          listConsumers getQueueTrace getTopicTrace listTopics getTopic testFilters listAllSubscriptions listSubscriptions \
-         getSubscription getAccess canI getBroker listProblems getCluster getMembers getClock getOpenApi",
+         getSubscription getAccess canI getBroker listProblems getCluster getMembers getClock getOpenApi listPlaces",
     ),
-    (Some(Role::Read), "listMessages getMessage listOutbox listParked getSample getTrace groupDeadLetters"),
+    (
+        Some(Role::Read),
+        "listMessages getMessage listOutbox listParked getSample getTrace groupDeadLetters listPlaceMessages countMessages",
+    ),
     (
         Some(Role::Operate),
         "sendMessages publishMessage receiveMessages acknowledgeMessages changeVisibility deleteMessage returnMessage replaceMessage \
          purgeQueue purgeParked rewindQueue undo startRedrive stopRedrive redriveMessage redriveSelected redriveParked \
-         redriveDeadLetters redriveCopies pauseSubscription resumeSubscription",
+         redriveDeadLetters redriveCopies pauseSubscription resumeSubscription deleteMessages moveMessages makeMessagesReady",
     ),
     (
         Some(Role::Admin),
         "eraseTrashEntry emptyTrash createQueue changeQueue deleteQueue createTopic deleteTopic subscribe unsubscribe setQueueTrace \
-         setTopicTrace applyManifests finishUpgrade advanceClock",
+         setTopicTrace applyManifests finishUpgrade advanceClock eraseMessages",
     ),
     (None, "backUp setMembers declareQueues declareTopics declareGrants handOver"),
 ];
@@ -103,6 +106,7 @@ fn line(route: &Route, team: &str, queue: &str, reference: &str) -> String {
     format!("{} {}{query}", route.method, &route.path[1..])
         .replace("{ref}", reference)
         .replace("{entry}", "1")
+        .replace("{place}", "queue-9999-0")
         .replace("{queue}", queue)
         .replace("{topic}", team)
         .replace("{name}", &format!("{team}.{team}"))
@@ -116,8 +120,24 @@ fn body(route: &Route) -> &'static str {
         "publishMessage" | "replaceMessage" => r#"{"body": {"text": "a"}}"#,
         "changeVisibility" => r#"{"receiptHandles": ["a"], "visibilitySeconds": 0}"#,
         "acknowledgeMessages" => r#"{"receiptHandles": ["a"]}"#,
+        _ if route.method == "POST" && route.path.contains("{place}") => "{}",
         _ => "",
     }
+}
+
+#[tokio::test]
+async fn only_an_admin_deletes_from_the_trash() {
+    let people = People::start(false).await;
+    let delete = async |group, place: &str| {
+        let (outcome, step) =
+            people.ask_with(&people.token(group), "", &format!("POST places/{place}/delete"), "{}").await;
+        (outcome, step["done"].as_u64())
+    };
+    assert_eq!(delete("shop-operate", &people.teams.place("shop-dead").await).await.1, Some(1));
+    let discarded = people.teams.place("shop-dead").await;
+    assert_eq!(delete("shop-operate", &discarded).await.0, "role_needed");
+    assert_eq!(delete("shop-admin", &discarded).await.1, Some(1));
+    people.teams.end().await;
 }
 
 #[tokio::test]

@@ -120,13 +120,11 @@ async fn no_dead_letter_overtakes_one_of_its_group_that_is_in_flight() {
 }
 
 #[tokio::test]
-async fn a_redrive_to_an_impossible_queue_is_refused() {
+async fn a_redrive_to_the_same_queue_is_refused() {
     let broker = Broker::start(1, true).await;
-    for queue in ["a", "a.fifo", "b.fifo"] {
+    for queue in ["a", "a.fifo"] {
         act(&broker, &format!("PUT queues/{queue}")).await;
-    }
-    for (from, to) in [("a", "a"), ("a", "a.fifo"), ("a.fifo", "a"), ("a.fifo", "b.fifo")] {
-        let path = format!("queues/{from}/dead-letters/redrive?to={to}");
+        let path = format!("queues/{queue}/dead-letters/redrive?to={queue}");
         assert_eq!(broker.refused("POST", &path, BY).await, "409 cannot_go", "{path}");
     }
     broker.end().await;

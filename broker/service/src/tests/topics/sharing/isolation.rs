@@ -76,7 +76,7 @@ async fn an_oversize_envelope_with_many_attributes_is_parked_and_can_be_redriven
         assert!(parked(&service, name).await.contains("the others as JSON"));
         service
             .triage()
-            .redrive_parked(&*subscription(&service, name, "q").await, everything())
+            .redrive_parked(&subscription(&service, name, "q").await, everything())
             .await
             .unwrap();
         let received = take(&service, "q", 1).await.remove(0);
@@ -115,7 +115,7 @@ fn hardest_to_pack() -> Publication {
 
 async fn assert_redrives_hardest(service: &Service, topic: &str) {
     assert!(parked(service, topic).await.contains("the others as JSON"));
-    service.triage().redrive_parked(&*subscription(service, topic, "q").await, everything()).await.unwrap();
+    service.triage().redrive_parked(&subscription(service, topic, "q").await, everything()).await.unwrap();
     let mut least_memory = AnswerShare::new(Memory::new(ANSWERS_BYTES_MIN));
     let received =
         service.queues().receive("q", 1, Some(SOON), None, &mut least_memory).await.unwrap().remove(0);
