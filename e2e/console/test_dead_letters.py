@@ -53,11 +53,11 @@ def test_redrive_of_matches_stopped_halfway(broker, console):
     broker.send("orders", "m1", "m2", "m3")
     broker.fail_all("orders")
     held = []
-    console.page.route("**/dead-letters/redrive?*", lambda route: held.append(route))
+    console.page.route("**/places/*/move", lambda route: held.append(route))
     console.open(broker, "queues/orders-dead?contains=m")
     console.click("Redrive matches")
     console.field("Messages a second").fill("1")
-    with console.page.expect_request("**/dead-letters/redrive?*"):
+    with console.page.expect_request("**/places/*/move"):
         console.click("Redrive")
     console.confirm("Stop")
     held[0].continue_()
@@ -86,9 +86,8 @@ def test_dead_letters_without_a_source_need_a_destination(start, console):
     console.open(broker, "queues/dead")
     console.shows("1 dead letter from subscriptions")
     console.click("Redrive all")
-    console.confirm("Redrive")
-    console.shows("Sent back 0 messages.")
-    console.click("Redrive all")
+    console.click("Redrive")
+    console.shows("Moved 0 messages. 1 stayed")
     console.field("Destination").fill("audit")
     console.confirm("Redrive")
     console.shows("Last redrive finished: 1 of 1 moved")

@@ -2,6 +2,7 @@ import base64
 import json
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 
@@ -71,7 +72,7 @@ def test_send_again_keeps_what_is_not_edited(broker, console):
     assert copy["attributes"] == [*attributes, {"name": "retry", "type": "String", "value": "yes"}]
 
 
-def test_send_filter_return_and_delete(broker, console):
+def test_send_filter_make_ready_and_delete(broker, console):
     broker.send("orders", "keep")
     console.open(broker, "queues/orders")
     console.click("Send message")
@@ -86,9 +87,9 @@ def test_send_filter_return_and_delete(broker, console):
     expect(console.page).to_have_url(re.compile("sent_after=1577836800000"))
     expect(console.rows).to_have_count(1)
     console.follow("later")
-    console.click("Return")
+    console.click("Make ready")
     console.shows("may be processed twice")
-    console.confirm("Return")
+    console.confirm("Make ready")
     console.shows("No message matches")
     console.click("Clear")
     expect(console.field("State")).to_have_value("")
@@ -125,3 +126,22 @@ def test_a_refused_load_says_how_to_go_on(broker, console, tmp_path):
     console.click("Load")
     console.shows(re.compile("Loaded 16 of 20 messages. Lines 17 to 20 failed .* cmq load small FILE --from-line 17"))
     assert broker.bodies("small") == ["fits"] * 16
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (json.dumps({"Messages": [{"MessageId": "1", "Body": "of SQS"}]}, indent=4), "Line 1"),
+        (json.dumps({"messageId": "1", "body": "of Lambda"}), "it has no body.text"),
+        (json.dumps({"body": {"text": "by hand"}, "delaySeconds": 5}), "a load would drop delaySeconds"),
+    ],
+    ids=["sqs", "lambda", "unknown-field"],
+)
+def test_a_load_refuses_what_is_no_export(broker, console, tmp_path, text, reason):
+    (tmp_path / "file").write_text(text)
+    console.open(broker, "queues/orders")
+    console.click("Load")
+    console.field("Exported file").set_input_files(tmp_path / "file")
+    console.click("Load")
+    console.shows(re.compile(f"Nothing was sent.*{reason}.*cmq load orders FILE"))
+    assert broker.bodies("orders") == []

@@ -261,7 +261,9 @@ def test_which_dead_letters_can_go_back(members, console):
     console.shows("This moves 2 dead letters from mails")
     console.field("Messages a second").fill("2")
     console.check_accessibility("redrive")
-    with console.page.expect_request(re.compile("rate=2")):
+    with console.page.expect_request(
+        lambda request: request.url.endswith("/move") and request.post_data_json["rate"] == 2
+    ):
         console.confirm("Redrive")
     expect(groups).to_have_count(2)
     assert first.bodies("mails") == ["mails eu", "mails us"]

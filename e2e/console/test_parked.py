@@ -21,7 +21,7 @@ def delivered(broker):
     return [body.strip() for body in broker.bodies("mail")]
 
 
-def test_find_read_redrive_and_purge_parked_messages(start, console):
+def test_find_read_redrive_and_delete_parked_messages(start, console):
     broker = start()
     give_up(broker, ["apple <img src=x>", "banana", "cherry 1", "cherry 2", "date"])
     console.open(broker)
@@ -33,20 +33,21 @@ def test_find_read_redrive_and_purge_parked_messages(start, console):
     console.confirm("Redrive")
     expect(console.rows).to_have_count(4)
     console.search("cherry")
-    console.click("Purge matches")
-    console.field("Type shop.mail to confirm").fill("yes")
-    console.click("Purge")
+    console.click("Delete matches")
+    console.field("Type news/shop.mail to confirm").fill("yes")
+    console.click("Delete")
     console.shows("Nothing was deleted")
-    console.field("Type shop.mail to confirm").fill("shop.mail")
-    console.confirm("Purge")
-    console.shows("Purged 2 messages.")
+    console.field("Type news/shop.mail to confirm").fill("news/shop.mail")
+    console.confirm("Delete")
+    console.shows("Deleted 2 messages.")
     console.follow("Topics")
     expect(console.rows).to_contain_text(["Parked messages"])
     console.follow("news")
     console.follow("2")
     console.click("Redrive all")
     console.confirm("Redrive")
-    console.shows("No parked messages")
+    expect(console.button("Parked (0)")).to_be_visible()
+    expect(console.button("Discarded (2)")).to_be_visible()
     wait_until(lambda: delivered(broker) == ["apple <img src=x>", "banana", "date"])
 
 
@@ -62,7 +63,7 @@ def test_dead_letters_return_to_their_subscription(start, console, is_shared):
     for button in ["Redrive", "Redrive all", *(["Redrive to subscriptions"] if is_shared else [])]:
         console.click(button)
         console.confirm("Redrive")
-    console.shows("Sent back 1 message.")
+    console.shows("Moved 1 message.")
     wait_until(lambda: delivered(broker) == ["apple", "banana"])
     assert broker.bodies("dead") == []
 

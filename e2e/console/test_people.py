@@ -136,7 +136,7 @@ def test_each_role_is_offered_what_it_allows(site, console):
         "queues/orders-dead?tab=settings": ("Manifest", ["Purge", "Redrive all"], ["Delete queue", "Change settings"]),
         "topics": ("No failures", [], ["Create topic"]),
         "topics/news": ("Delivering", ["Publish message", "Test filters", "Pause"], ["Subscribe", "Delete"]),
-        "trash": ("Purged queue", ["Undo"], ["Erase"]),
+        "trash": ("Purged queue", ["Undo"], ["Erase", "Erase by text"]),
     }
     for role in ["view", "operate", "admin"]:
         issuer.set_roles([{"group": "view", "role": role}])

@@ -22,6 +22,8 @@ def test_a_loss_leads_to_the_counts_of_its_queue(servers, console):
     console.shows("Only the worst 20 are listed")
 
     console.follow("orders has lost 1 message to expiry")
+    console.region("Expired and discarded messages").get_by_role("link", name="orders").click()
+    expect(console.region("Messages").locator("tbody tr")).to_contain_text(["three"])
     rows = console.region("Removed messages").locator("tbody tr")
     expect(rows.locator("td")).to_contain_text(["Expired", "1", " ago", "Purged", "2", "3 h ago"])
     expect(console.page.get_by_role("alert")).to_contain_text("orders has lost 1 message")

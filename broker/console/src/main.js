@@ -8,10 +8,10 @@ import { redraw, refresh, render, requests } from "./core/screen.js";
 import { resumeSession } from "./core/session.js";
 import { AccessPage } from "./pages/access.js";
 import { clusterPage } from "./pages/cluster.js";
-import { ParkedPage } from "./pages/parked.js";
 import { QueuePage } from "./pages/queue.js";
 import { QueuesPage } from "./pages/queues.js";
 import { SearchPage } from "./pages/search.js";
+import { SubscriptionPage } from "./pages/subscription.js";
 import { TopicPage } from "./pages/topic.js";
 import { TopicsPage } from "./pages/topics.js";
 import { TracePage } from "./pages/trace.js";
@@ -27,7 +27,7 @@ import { Visit } from "./shell/visit.js";
 function pageFor({ section, name }) {
   switch (section) {
     case "topics":
-      if (name.includes("/")) return new ParkedPage(name);
+      if (name.includes("/")) return new SubscriptionPage(name);
       return name ? new TopicPage(name) : new TopicsPage();
     case "trace":
       return new TracePage();

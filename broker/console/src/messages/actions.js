@@ -1,132 +1,168 @@
-// Actions on chosen messages. Each message is one atomic call, so stopping loses and duplicates nothing.
+// Dialogs that act on one message, or on a selection of any size.
 
-/** @import { Query } from "../core/api.js" */
-/** @import { Broker, Message, Queue } from "../types.js" */
-/** @import { Job } from "../ui/dialog.js" */
+/** @import { Broker, Message, Place, Queue, Selection } from "../types.js" */
+/** @import { Kind, Owner } from "./places.js" */
 /** @typedef {{ broker: Broker, queue: Queue, onChange: () => void }} Scope */
-import { change, errorText, hasStatus, path } from "../core/api.js";
-import { bytes, number, plural } from "../core/format.js";
+/** @typedef {{ broker: Broker, owner: Owner, kind: Kind, onChange: () => void }} Target */
+/** @typedef {keyof typeof ACTIONS} Verb */
+import { change, path } from "../core/api.js";
+import { hasRole } from "../core/person.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
-import { field } from "../ui/form.js";
-import { save } from "../ui/save.js";
-import { when } from "../ui/widgets.js";
-import { rateField, runSteps } from "./copies.js";
-import { currentFilters, isFiltered } from "./filters.js";
-import { Search } from "./search.js";
+import { checkConfirmation, confirmationField, field } from "../ui/form.js";
+import { discardProspect } from "../ui/prospect.js";
+import { attempt } from "../ui/toast.js";
+import { button, when } from "../ui/widgets.js";
+import { KINDS, ofKind, ownerName, placesOf } from "./places.js";
+import { runSteps } from "./steps.js";
 
-/** The browser holds a file that it exports or loads in memory. */
-export const MAX_FILE_BYTES = 256 * 1024 * 1024;
-
-const OPERATIONS = /** @type {const} */ ({
-  Delete: { method: "DELETE", suffix: "", done: "Deleted", effect: "No consumer will receive a deleted message." },
-  Return: {
-    method: "POST",
-    suffix: "/return",
-    done: "Returned",
-    effect: "The message becomes ready now. If a consumer still works on it, it may be processed twice.",
-  },
+export const ACTIONS = /** @type {const} */ ({
   Redrive: {
-    method: "POST",
-    suffix: "/redrive",
+    operation: "move",
     done: "Moved",
     effect:
       "Each message goes back to the queue or subscription that it came from. Its receive count and retention start again.",
   },
+  Undo: {
+    operation: "move",
+    done: "Brought back",
+    effect: "Each message goes behind those that wait, with a new retention, and is delivered again.",
+  },
+  Move: {
+    operation: "move",
+    done: "Moved",
+    effect: "Each message goes to the end of another queue. Its receive count and retention start again.",
+  },
+  "Make ready": {
+    operation: "ready",
+    done: "Made ready",
+    effect:
+      "A delay or visibility timeout ends now. If a consumer still works on a message, it may be processed twice.",
+  },
+  Delete: { operation: "delete", done: "Deleted", effect: "No consumer will receive a deleted message." },
+  Erase: { operation: "erase", done: "Erased", effect: "Nothing brings an erased message back." },
 });
 
+/** The calls that find a message of a queue by its ref, without a walk. */
+const CALLS = /** @type {const} */ ({
+  Redrive: ["POST", "/redrive"],
+  "Make ready": ["POST", "/return"],
+  Delete: ["DELETE", ""],
+});
+
+export function rateField() {
+  return field("Messages a second", "rate", { type: "number", placeholder: "As fast as possible, or 1 to 500" });
+}
+
+/**
+ * What the caller may do to such messages.
+ * @param {Target} target
+ * @param {Message[]} messages
+ * @returns {Verb[]}
+ */
+export function verbsFor({ broker, owner, kind }, messages) {
+  if (!broker.allowsChanges) return [];
+  const isDeadLetterQueue = "deadLetterSources" in owner && owner.deadLetterSources.length > 0;
+  const isHeld = ["queue", "backlog", "parked"].includes(kind);
+  const suits = {
+    Redrive: kind === "parked" || (kind === "queue" && (isDeadLetterQueue || messages.some(({ origin }) => origin))),
+    Undo: !isHeld,
+    Move: true,
+    "Make ready": isHeld && messages.some(({ state }) => state !== "ready"),
+    Delete: isHeld,
+    Erase: !isHeld && hasRole(broker, "admin") && broker.showsBodies,
+  };
+  return /** @type {Verb[]} */ (Object.keys(suits)).filter((verb) => suits[verb]);
+}
+
+/**
+ * @param {Verb} verb
+ * @param {string} which The object of the verb, such as "selected". It is empty for the open message.
+ * @param {() => unknown} open
+ */
+export function verbButton(verb, which, open) {
+  const label = verb.split(" ").toSpliced(1, 0, which).filter(Boolean).join(" ");
+  return button(label, open, `${which ? "link" : ""} ${isDestructive(verb) ? "danger" : ""}`);
+}
+
 /**
  * @param {Scope} scope
- * @param {keyof typeof OPERATIONS} verb
- * @param {Message[]} messages
+ * @param {keyof typeof CALLS} verb
+ * @param {Message} message
  */
-export function openBatch(scope, verb, messages) {
+export function openOnMessage({ broker, queue, onChange }, verb, { ref }) {
+  const [method, suffix] = CALLS[verb];
   openAction({
-    title: `${verb} ${plural(messages.length, "message")} of ${scope.queue.name} on ${scope.broker.name}`,
+    title: `${verb}: 1 message of ${queue.name} on ${broker.name}`,
     verb,
-    destructive: verb === "Delete",
-    view: () => html`<p>${OPERATIONS[verb].effect}</p>`,
-    run: (_, job) => runBatch(scope, verb, messages, job).finally(scope.onChange),
-  });
-}
-
-/**
- * @param {Scope} scope
- * @param {Query} filters
- * @param {string} extent A sentence about what the filters select.
- */
-export function openRedriveMatches({ broker, queue, onChange }, filters, extent) {
-  const resource = path`queues/${queue.name}/dead-letters/redrive`;
-  openAction({
-    title: `Redrive from ${queue.name} on ${broker.name}`,
-    verb: "Redrive",
-    view: () =>
-      html`<p>${extent}</p>
-        <p>${OPERATIONS.Redrive.effect} Keep this page open meanwhile.</p>
-        <div class="fields">
-          ${rateField()}${when(queue.kind !== "fifo", () => field("Destination", "to", { placeholder: "Where each came from" }))}
-        </div>`,
-    run: ({ rate, to }, job) =>
-      runSteps(resource, { ...filters, rate, to: to?.trim() }, "Moved", job).finally(onChange),
-  });
-}
-
-/**
- * @param {Scope} scope
- * @param {keyof typeof OPERATIONS} verb
- * @param {Message[]} messages
- * @param {Job} job
- */
-async function runBatch({ queue }, verb, messages, { signal, report }) {
-  const { method, suffix, done } = OPERATIONS[verb];
-  let count = 0;
-  let refusal = "";
-  const progress = () => `${done} ${number(count)} of ${plural(messages.length, "message")}.`;
-  // Lists show the newest first, but a FIFO group must go back in the order of sending.
-  for (const { ref } of messages.toSorted((a, b) => a.sentMs - b.sentMs || Number(BigInt(a.id) - BigInt(b.id)))) {
-    if (signal.aborted) return `Stopped. ${progress()}`;
-    report(progress());
-    try {
-      await change(method, path`queues/${queue.name}/messages/${ref}` + suffix);
-      count += 1;
-    } catch (cause) {
-      refusal = errorText(cause);
-      // Skipping a message of a FIFO queue would let later ones overtake it.
-      if (!hasStatus(cause, 404, 409) || queue.kind === "fifo") break;
-    }
-  }
-  if (refusal) throw new Error(`${progress()} Last error: ${refusal}`);
-  return progress();
-}
-
-/** @param {Scope} scope */
-export function openExport({ broker, queue }) {
-  openAction({
-    title: `Export ${queue.name}`,
-    verb: "Export",
-    view: () =>
-      html`<p>
-        This saves ${isFiltered() ? "all matches" : "all messages"} as JSON Lines, up to ${bytes(MAX_FILE_BYTES)}. They
-        stay in the queue. <em>Load</em>, or <code>cmq load QUEUE FILE</code>, sends them to a queue of any broker.
-      </p>`,
-    async run(_, { signal, report }) {
-      const search = new Search(path`queues/${queue.name}/messages`, {
-        ...currentFilters(),
-        body: broker.showsBodies ? "full" : "none",
-        limit: 100,
-      });
-      const chunks = [];
-      let [count, size] = [0, 0];
-      while (search.hasMore && !signal.aborted && size < MAX_FILE_BYTES) {
-        report(`Read ${plural(count, "message")}.`);
-        const messages = await search.next();
-        const chunk = new Blob(messages.map((message) => `${JSON.stringify(message)}\n`));
-        chunks.push(chunk);
-        count += messages.length;
-        size += chunk.size;
-      }
-      save(`${queue.name}${search.hasMore ? "-partial" : ""}.jsonl`, chunks);
-      return `Exported ${search.hasMore ? "only the first " : ""}${plural(count, "message")}.`;
+    destructive: isDestructive(verb),
+    view: () => effect(broker, verb),
+    async run() {
+      await change(method, path`queues/${queue.name}/messages/${ref}` + suffix).finally(onChange);
+      return `${ACTIONS[verb].done} 1 message.`;
     },
   });
+}
+
+/**
+ * @param {Target} target
+ * @param {Verb} verb
+ * @param {Selection} selection
+ * @param {string} extent A sentence about what it selects.
+ */
+export function openOnSelection({ broker, owner, kind, onChange }, verb, selection, extent) {
+  return attempt(async () => {
+    // The confirmation does not cover what arrives while the dialog is open.
+    const { places, horizon } = await placesOf(owner);
+    const name = ownerName(owner);
+    openOnPlaces({ broker, name, kind, places: ofKind(places, kind), horizon, onChange }, verb, selection, extent);
+  });
+}
+
+/**
+ * @param {{ broker: Broker, name: string, kind: Kind, places: Place[], horizon: string, onChange?: () => void }} target
+ * @param {Verb} verb
+ * @param {Selection} selection
+ * @param {string} extent
+ */
+export function openOnPlaces({ broker, name, kind, places, horizon, onChange }, verb, selection, extent) {
+  const isUnseen = !selection.ids;
+  const needsName = isUnseen && isDestructive(verb);
+  const destination = verb === "Move" ? { required: true } : { placeholder: "Where each came from" };
+  openAction({
+    title: `${verb}: ${name}${kind === "queue" ? "" : ` (${KINDS[kind].toLowerCase()})`} on ${broker.name}`,
+    verb,
+    destructive: isDestructive(verb),
+    view: () =>
+      html`<p>${extent} ${when(isUnseen, () => "Keep this page open meanwhile.")}</p>
+        ${effect(broker, verb)}
+        ${when(
+          ACTIONS[verb].operation === "move",
+          () =>
+            html`<div class="fields">
+              ${when(isUnseen, rateField)}${when(verb !== "Undo", () => field("Destination", "to", destination))}
+            </div>`,
+        )}
+        ${when(needsName, () => confirmationField(name))}`,
+    async run(values, job) {
+      if (needsName) checkConfirmation(name, values);
+      const to = values.to?.trim() || undefined;
+      if (verb === "Move" && !to) throw new Error("Nothing was moved: name a queue as the destination.");
+      const step = { selection, horizon, to, rate: values.rate ? Number(values.rate) : undefined };
+      return runSteps(places, ACTIONS[verb], step, job).finally(onChange);
+    },
+  });
+}
+
+/** @param {Verb} verb */
+function isDestructive(verb) {
+  return verb === "Delete" || verb === "Erase";
+}
+
+/**
+ * @param {Broker} broker
+ * @param {Verb} verb
+ */
+function effect(broker, verb) {
+  return html`<p>${ACTIONS[verb].effect} ${when(verb === "Delete", () => discardProspect(broker))}</p>`;
 }

@@ -114,7 +114,7 @@ function attributes({ attributes: list = [], decodedAttributes = {} }) {
 
 /** @param {Message} message */
 function properties(message) {
-  const { givenUp, firstReceivedMs, visibleAgainMs, dueMs } = message;
+  const { givenUp, firstReceivedMs, visibleAgainMs, dueMs, removedMs } = message;
   return html`<div>
     <h3>Delivery</h3>
     ${facts({
@@ -128,6 +128,7 @@ function properties(message) {
       "First received": firstReceivedMs && timestamp(firstReceivedMs),
       "Visible again": visibleAgainMs && timestamp(visibleAgainMs),
       Due: dueMs && timestamp(dueMs),
+      Removed: removedMs && timestamp(removedMs),
       Size: bytes(message.bytes),
       Group: message.group,
       "Deduplication ID": message.deduplicationId,

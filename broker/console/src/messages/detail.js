@@ -5,10 +5,11 @@ import { html, nothing, redraw } from "../core/screen.js";
 import { Snapshot } from "../core/snapshot.js";
 import { callerText, timeline } from "../trace/timeline.js";
 import { badge, button, iconButton, loaded, notice, when } from "../ui/widgets.js";
-import { openBatch } from "./actions.js";
+import { openOnMessage, verbButton } from "./actions.js";
 import { openReplace, openSend } from "./compose.js";
 import { MessageContent } from "./content.js";
 import { STATES } from "./filters.js";
+import { currentKind, KINDS } from "./places.js";
 
 const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed: "warning" });
 
@@ -18,6 +19,7 @@ const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed:
  */
 export function stateBadge({ id, state, group, givenUp, origin }, blocked) {
   if (state === "deleted") return badge("Deleted");
+  if (state === "expired" || state === "discarded") return badge(KINDS[state]);
   const blockage = blocked?.groups.find((candidate) => candidate.group === group);
   if (blockage?.blocker.id === id && blockage.stuck) return badge("Blocks its group", "bad");
   if (state === "ready" && (givenUp ?? origin)) return badge("Dead letter", "bad");
@@ -32,7 +34,23 @@ export function closeMessage() {
   setParams({ message: null, ref: null });
 }
 
-/** The panel of the message that the address names. It is read once, so it stays when a consumer deletes the message. */
+/**
+ * @param {unknown} state
+ * @param {unknown} actions
+ * @param {unknown} content
+ */
+export function messagePanel(state, actions, content) {
+  return html`<aside class="card detail" aria-label="Message">
+    <header>
+      <h2>Message${state}</h2>
+      <div class="actions">${actions}</div>
+      ${iconButton("close", "Close message", closeMessage)}
+    </header>
+    <div class="stack padded">${content}</div>
+  </aside>`;
+}
+
+/** The panel of the queue's message that the address names. It is read once, so it stays when a consumer deletes the message. */
 export class MessageDetail {
   /** @type {{ id: string, message?: Message, failure?: unknown } | undefined} */
   #loaded;
@@ -48,11 +66,11 @@ export class MessageDetail {
 
   /** @param {Queue} queue */
   async load(queue) {
-    const { message: id, ref } = route().params;
+    const id = openId(queue);
     if (id !== this.#loaded?.id) [this.#loaded, this.#trace] = [undefined, new Snapshot()];
     if (!id || this.#loaded?.message || hasStatus(this.#loaded?.failure, 400, 404)) return;
     try {
-      this.#loaded = { id, message: await find(queue.name, id, ref) };
+      this.#loaded = { id, message: await find(queue.name, id, route().params.ref) };
     } catch (failure) {
       this.#loaded = { id, failure };
     }
@@ -66,20 +84,17 @@ export class MessageDetail {
    * @param {BlockedGroups} [blocked]
    */
   view(broker, queue, blocked) {
-    const id = route().params.message;
+    const id = openId(queue);
     if (!id) return nothing;
     const { message, failure } = this.#loaded?.id === id ? this.#loaded : {};
     const content = message ? this.#details(message, broker.nowMs) : html`<p class="muted">Loading…</p>`;
-    return html`<aside class="card detail" aria-label="Message">
-      <header>
-        <h2>Message${message && stateBadge(message, blocked)}</h2>
-        <div class="actions">${message && when(broker.allowsChanges, () => this.#actions(broker, queue, message))}</div>
-        ${iconButton("close", "Close message", closeMessage)}
-      </header>
-      <div class="stack padded">
-        ${failure ? notice("warning", html`${errorText(failure)}. <a href=${traceHref(id)}>Trace this message</a>`) : content}
-      </div>
-    </aside>`;
+    return messagePanel(
+      message && stateBadge(message, blocked),
+      message && when(broker.allowsChanges, () => this.#actions(broker, queue, message)),
+      failure
+        ? notice("warning", html`${errorText(failure)}. <a href=${traceHref(id)}>Trace this message</a>`)
+        : content,
+    );
   }
 
   /**
@@ -106,22 +121,29 @@ export class MessageDetail {
       this.#onChange();
       closeMessage();
     };
-    /**
-     * @param {Parameters<typeof openBatch>[1]} verb
-     * @param {string} [style]
-     */
-    const action = (verb, style) => button(verb, () => openBatch({ broker, queue, onChange }, verb, [message]), style);
+    /** @param {Parameters<typeof openOnMessage>[1]} verb */
+    const action = (verb) => verbButton(verb, "", () => openOnMessage({ broker, queue, onChange }, verb, message));
     return [
-      message.state === "ready" ? when(message.givenUp ?? message.origin, () => action("Redrive")) : action("Return"),
+      message.state === "ready"
+        ? when(message.givenUp ?? message.origin, () => action("Redrive"))
+        : action("Make ready"),
       when(message.body && "text" in message.body, () => [
         when(message.state === "ready", () =>
           button("Edit and replace", () => openReplace({ broker, queue, onChange }, message)),
         ),
         button("Send again", () => openSend(queue, this.#onChange, message)),
       ]),
-      action("Delete", "danger"),
+      action("Delete"),
     ];
   }
+}
+
+/**
+ * The list shows the messages of the other places itself.
+ * @param {Queue} queue
+ */
+function openId(queue) {
+  return currentKind(queue) === "queue" ? route().params.message : undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
-// The search form of a queue. Its parameters have the same names in the address and in the admin API.
+// The search form of a list of messages. Its parameters have the same names in the address and in the admin API.
 
-/** @import { Broker } from "../types.js" */
+/** @import { Broker, Selection } from "../types.js" */
 /** @import { Values } from "../ui/form.js" */
 import { dateTime, parseDateTime, zone } from "../core/format.js";
 import { route, setParams } from "../core/route.js";
@@ -35,10 +35,23 @@ export function isFiltered() {
 }
 
 /**
+ * The same filters in the form that a step takes.
+ * @param {Record<string, string>} filters
+ * @returns {Selection}
+ */
+export function selectionOf({ min_receives, sent_after, sent_before, ...others }) {
+  const numbers = Object.entries({ minReceives: min_receives, sentAfterMs: sent_after, sentBeforeMs: sent_before })
+    .filter(([, text]) => text)
+    // JSON has null for NaN, and the broker would then select more. It refuses the text.
+    .map(([name, text]) => [name, /^\d{1,15}$/.test(text) ? Number(text) : text]);
+  return { ...others, ...Object.fromEntries(numbers) };
+}
+
+/**
  * The field `text`, which starts with the address's parameter `search`.
  * @param {boolean} showsBodies
  */
-export function bodySearchField(showsBodies) {
+function bodySearchField(showsBodies) {
   return html`<label class="search"
     >${icon("search")}<input
       type="search"
@@ -54,8 +67,11 @@ export function bodySearchField(showsBodies) {
 export class FilterForm {
   #expanded = Object.keys(currentFilters()).some((name) => !["search", "source", "cause"].includes(name));
 
-  /** @param {Broker} broker */
-  view({ showsBodies, nowMs }) {
+  /**
+   * @param {Broker} broker
+   * @param {boolean} hasStates Whether the messages of this place differ in state.
+   */
+  view({ showsBodies, nowMs }, hasStates) {
     const { params } = route();
     const toggle = () => {
       this.#expanded = !this.#expanded;
@@ -70,7 +86,7 @@ export class FilterForm {
         type: "datetime-local",
         value: params[name] && dateTime(Number(params[name])),
       });
-    return html`<form class="filters" role="search" aria-label="This queue" @submit=${withValues(apply)}>
+    return html`<form class="filters" role="search" aria-label="These messages" @submit=${withValues(apply)}>
       <div class="actions">
         ${bodySearchField(showsBodies)}
         <button>Search</button
@@ -78,7 +94,7 @@ export class FilterForm {
         >${when(params.source, (source) => badge(source === NO_SOURCE ? "No known source" : `From ${source}`, "info"))}${when(params.cause, (cause) => badge(`Cause: ${cause.replaceAll("_", " ")}`, "info"))}${when(isFiltered(), () => button("Clear", clear, "quiet"))}
       </div>
       <div class="fields" ?hidden=${!this.#expanded}>
-        ${select("State", "state", { "": "Any", ...STATES }, params.state)}
+        ${when(hasStates, () => select("State", "state", { "": "Any", ...STATES }, params.state))}
         ${when(showsBodies, () => [field("Attribute", "attribute", { value: params.attribute, placeholder: "name=value" }), field("Exact text in body", "exact", { value: params.contains })])}
         ${field("Receives, at least", "min_receives", { type: "number", value: params.min_receives })}
         ${field("Group", "group", { value: params.group })} ${field("Message ID", "messageId", { value: params.id })}

@@ -3,14 +3,14 @@
 /** @import { Broker, Message, Queue, SendResults } from "../types.js" */
 /** @import { Job } from "../ui/dialog.js" */
 /** @import { Scope } from "./actions.js" */
-/** @typedef {{ line: number, size: number, message: Partial<Message> }} Entry */
+/** @typedef {{ line: number, size: number, losesDelay: boolean, message: Partial<Message> }} Entry */
 import { ApiError, change, errorText, get, path } from "../core/api.js";
 import { bytes, number, plural } from "../core/format.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
 import { field } from "../ui/form.js";
-import { MAX_FILE_BYTES } from "./actions.js";
 import { randomId } from "./compose.js";
+import { MAX_FILE_BYTES } from "./export.js";
 
 const BATCH_MESSAGES = 16;
 const BATCH_CHARS = 256 * 1024;
@@ -23,7 +23,8 @@ export function openLoad({ broker, queue, onChange }) {
     view: () =>
       html`<p>
           This sends each message of an export, with its attributes, group, priority, tags, trace header and remaining
-          delay. The messages get new IDs. Keep this page open meanwhile.
+          delay. The messages get new IDs. Keep this page open meanwhile. For the files of SQS and Lambda, use
+          <code>cmq load</code>.
         </p>
         ${field("Exported file", "file", { type: "file", required: true })}`,
     async run(values, job) {
@@ -42,20 +43,26 @@ export function openLoad({ broker, queue, onChange }) {
  * @param {number} nowMs
  * @returns {Entry[]}
  */
-function parse(text, { kind }, nowMs) {
+function parse(text, { name, kind }, nowMs) {
   return text.split("\n").flatMap((json, index) => {
     if (!json.trim()) return [];
     const line = index + 1;
     try {
-      const { body, attributes, group, traceHeader, priority, tags, dueMs } = JSON.parse(json);
-      if (!body?.text && !body?.base64) throw new Error("it has no body");
+      const { body, attributes, group, traceHeader, priority, tags, dueMs, ...others } = JSON.parse(json);
+      if (!body?.text && !body?.base64) throw new Error("it has no body.text or body.base64");
+      // The other fields that a broker lists tell the past of a message. Those that a person wrote were meant to be sent.
+      const unknown = "ref" in others ? [] : Object.keys(others);
+      if (unknown.length) throw new Error(`a load would drop ${unknown.join(", ")}`);
       // A FIFO queue would drop a message whose exported deduplication ID, or whose body, it has just seen.
       const deduplicationId = kind === "fifo" ? `${randomId()}-${line}` : undefined;
       const delaySeconds = kind === "fifo" ? undefined : Math.max(0, Math.ceil(((dueMs ?? 0) - nowMs) / 1000));
       const message = { body, attributes, group, traceHeader, priority, tags, deduplicationId, delaySeconds };
-      return { line, size: json.length, message };
+      return { line, size: json.length, losesDelay: kind === "fifo" && dueMs > nowMs, message };
     } catch (cause) {
-      throw new Error(`Nothing was sent. Line ${line} is not an exported message: ${errorText(cause)}`, { cause });
+      const advice = `The console loads only exports. For a file of SQS or Lambda, run: cmq load ${name} FILE`;
+      throw new Error(`Nothing was sent. Line ${line} is not an exported message (${errorText(cause)}). ${advice}`, {
+        cause,
+      });
     }
   });
 }
@@ -102,5 +109,7 @@ async function sendAll({ name }, entries, { signal, report }) {
       throw new Error(`${progress()} Refused line ${lines} (${reason}). ${resume(refused[0].line)}`);
     }
   }
-  return progress();
+  const undelayed = entries.filter(({ losesDelay }) => losesDelay).length;
+  if (!undelayed) return progress();
+  return `${progress()} ${number(undelayed)} lost a delay, because a FIFO queue has one for all messages.`;
 }

@@ -18,12 +18,12 @@ export class Results {
   #wanted;
 
   /**
-   * @param {string} resource
+   * @param {string[]} resources
    * @param {Query} query
    */
-  constructor(resource, query, pageSize = 50) {
+  constructor(resources, query, pageSize = 50) {
     /** @readonly */
-    this.search = new Search(resource, { ...query, limit: pageSize });
+    this.search = new Search(resources, { ...query, limit: pageSize });
     this.#pageSize = this.#wanted = pageSize;
   }
 

@@ -4,12 +4,13 @@ import { get } from "../core/api.js";
 
 /** Follows the cursors of one search through messages. Browsing receives nothing and changes nothing. */
 export class Search {
-  #resource;
+  /** The lists that have not ended. */
+  #resources;
   #query;
   /** @type {Set<string>} */
   #seen = new Set();
   /**
-   * Undefined before the first page, null after the last.
+   * Where the next page of the first list begins.
    * @type {string | null | undefined}
    */
   #cursor;
@@ -20,16 +21,16 @@ export class Search {
   #partial = false;
 
   /**
-   * @param {string} resource The list in the admin API.
+   * @param {string[]} resources Lists of the admin API, which are searched one after the other.
    * @param {Query} query
    */
-  constructor(resource, query) {
-    this.#resource = resource;
+  constructor(resources, query) {
+    this.#resources = resources;
     this.#query = query;
   }
 
   get hasMore() {
-    return this.#cursor !== null;
+    return this.#resources.length > 0;
   }
 
   get searched() {
@@ -57,8 +58,9 @@ export class Search {
    */
   async next() {
     /** @type {MessagePage} */
-    const page = await get(this.#resource, { ...this.#query, cursor: this.#cursor });
+    const page = await get(this.#resources[0], { ...this.#query, cursor: this.#cursor });
     this.#cursor = page.cursor;
+    if (!page.cursor) this.#resources = this.#resources.slice(1);
     this.#searched += page.searched;
     this.#partlySearched += page.partlySearched;
     this.#total = page.total ?? undefined;

@@ -26,13 +26,21 @@ export function remedyFor(problem, broker) {
  * @param {Problem} problem
  * @param {Broker} broker
  */
-function adviceWithButtons({ kind, subject: { queue, subscription } }, broker) {
+function adviceWithButtons(problem, broker) {
+  const {
+    kind,
+    subject: { queue, subscription },
+  } = problem;
   switch (kind) {
     case "member_disk_full":
       return "Consume or purge messages, erase what the trash holds, or grow its volume.";
     case "expiring":
       if (queue) return "Have its messages consumed or redriven, raise its retention, or save them with Export.";
       return subscription && "Let its target take the backlog, and redrive any parked messages.";
+    case "lost":
+      return hasUndo(problem)
+        ? "Undo in the trash what is still needed. This is listed for a week after the latest loss."
+        : undefined;
     case "stuck_groups":
       return "Each group waits for its first message.";
     case "subscription_failing":
@@ -53,8 +61,20 @@ function adviceWithButtons({ kind, subject: { queue, subscription } }, broker) {
   }
 }
 
+/**
+ * Only the remedy of a loss tells whether the trash still has the messages.
+ * @param {Problem} problem
+ */
+function hasUndo({ remedy }) {
+  return remedy.includes("`cmq undo ");
+}
+
 /** @param {Problem} problem */
-function pageOfKind({ kind, subject: { namespace, queue, topic, subscription } }) {
+function pageOfKind(problem) {
+  const {
+    kind,
+    subject: { namespace, queue, topic, subscription },
+  } = problem;
   /** @param {string} tab */
   const tabOfQueue = (tab) => withQuery(queueHref(queue ?? ""), { tab });
   switch (kind) {
@@ -70,6 +90,8 @@ function pageOfKind({ kind, subject: { namespace, queue, topic, subscription } }
       return { href: "#/access", label: "Show the quotas" };
     case "deleted_with_messages":
       return { href: "#/trash", label: "Open the trash" };
+    case "lost":
+      return hasUndo(problem) ? { href: "#/trash", label: "Open the trash" } : undefined;
     case "pushes_paused":
       return { href: "#/topics", label: "Show the topics" };
     case "dead_letters":

@@ -156,7 +156,7 @@ async function plan(text) {
       name,
       size: backlog(counts),
       blocked: kind === "fifo" ? new Snapshot() : undefined,
-      results: new Results(path`queues/${name}/messages`, query, MATCHES_PER_QUEUE),
+      results: new Results([path`queues/${name}/messages`], query, MATCHES_PER_QUEUE),
     }))
     .filter(({ size }) => size)
     // Short queues come first, so that one long backlog does not hold up their matches.

@@ -1,12 +1,11 @@
-/** @import { Access, Broker, MarkedHistory, MessagePage, Subscription, SubscriptionPage, Topic, TopicDetails } from "../types.js" */
+/** @import { Access, Broker, MarkedHistory, Subscription, SubscriptionPage, Topic, TopicDetails } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
-import { get, getCached, mayManage, mayPause, path } from "../core/api.js";
-import { duration, number, plural, timestamp } from "../core/format.js";
+import { get, getCached, mayManage, mayPause, path, withQuery } from "../core/api.js";
+import { duration, number, plural } from "../core/format.js";
 import { hasRole } from "../core/person.js";
 import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { Traffic } from "../core/traffic.js";
-import { preview } from "../messages/body.js";
 import { openPublish } from "../messages/compose.js";
 import { manifest } from "../queue/manifest.js";
 import { isUrl, openDeleteTopic, openSubscribe, subscriptionActions } from "../topic/actions.js";
@@ -14,11 +13,9 @@ import { filterView } from "../topic/filter.js";
 import { openTester } from "../topic/tester.js";
 import { LatestEvents } from "../trace/events.js";
 import { TOPIC_RATES } from "../ui/chart.js";
-import { openDialog } from "../ui/dialog.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { table } from "../ui/table.js";
-import { attempt } from "../ui/toast.js";
 import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
@@ -130,7 +127,7 @@ function columns(broker, topic) {
         row.backlog
           ? [
               mayRead
-                ? button(number(row.backlog), () => attempt(() => openOutbox(broker, row)), "link")
+                ? html`<a href=${withQuery(parkedHref(row), { place: "backlog" })}>${number(row.backlog)}</a>`
                 : number(row.backlog),
               html`<small>oldest ${duration(row.oldestAgeMs)}</small>`,
             ]
@@ -193,28 +190,6 @@ function state(subscription, topic, broker) {
     ]),
     when(missed, () => html`<small>Missed ${plural(missed, "message")}</small>`),
   ];
-}
-
-/**
- * @param {Broker} broker
- * @param {Subscription} subscription
- */
-async function openOutbox(broker, { topic, name, alias, backlog }) {
-  /** @type {MessagePage} */
-  const { messages } = await get(path`topics/${topic}/subscriptions/${name}/messages`, {
-    body: broker.showsBodies ? "prefix" : "none",
-    decode: broker.showsBodies || null,
-  });
-  const list = table(messages, ({ ref }) => ref, [
-    { title: "Message", style: "lead preview", cell: preview },
-    { title: "Attempts", style: "numeric", cell: ({ receiveCount }) => receiveCount },
-    { title: "Published", style: "numeric", cell: ({ sentMs }) => timestamp(sentMs) },
-  ]);
-  openDialog(
-    `Backlog of ${alias ?? name}`,
-    () => card(`${messages.length} of ${plural(backlog, "message")}`, list),
-    "drawer",
-  );
 }
 
 /** @param {Topic} topic */

@@ -1,12 +1,16 @@
-/** @import { Broker, Trash, TrashEntry, Undone } from "../types.js" */
-import { change, get, path } from "../core/api.js";
+/** @import { Broker, Place, Places, Trash, TrashEntry, Undone } from "../types.js" */
+import { change, get, path, withQuery } from "../core/api.js";
 import { bytes, duration, NONE, number, plural, shortTime, zone } from "../core/format.js";
 import { hasRole } from "../core/person.js";
+import { parkedHref, queueHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
+import { mayErase, openEraseByText } from "../erase/dialogs.js";
+import { openOnPlaces } from "../messages/actions.js";
+import { KINDS as PLACES, listPlaces } from "../messages/places.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
 import { table } from "../ui/table.js";
-import { badge, button, empty, notice, pageHeader, when } from "../ui/widgets.js";
+import { badge, button, card, empty, notice, pageHeader, when } from "../ui/widgets.js";
 
 /** @type {Record<string, string | undefined>} */
 const KINDS = {
@@ -16,31 +20,90 @@ const KINDS = {
   parked: "Parked by a deleted subscription",
 };
 
-/** The purges and deletions that can still be undone. */
+/** What can still be undone: purges, deletions, and the messages that have expired or were discarded. */
 export class TrashPage {
   title = "Trash";
-  /** @type {Trash | undefined} */
-  #trash;
+  /** @type {[Trash, Places] | undefined} */
+  #data;
 
   async load() {
-    this.#trash = await get("trash");
+    this.#data = await Promise.all([get("trash"), listPlaces()]);
   }
 
   /** @param {Broker} broker */
   view(broker) {
-    if (!this.#trash) return nothing;
-    const { undoSeconds, entries, evictedMessages, evictedMs } = this.#trash;
+    if (!this.#data) return nothing;
+    const [{ undoSeconds, entries, evictedMessages, evictedMs }, { places, horizon }] = this.#data;
+    const removed = places.filter(({ kind }) => kind === "expired" || kind === "discarded");
     const summary = undoSeconds
-      ? `Purges and deletions can be undone for ${duration(undoSeconds * 1000)}, unless the broker needs the room.`
-      : "New purges and deletions cannot be undone: --undo-seconds is 0.";
+      ? `Purges, deletions and expiry can be undone for ${duration(undoSeconds * 1000)}, unless the broker needs the room.`
+      : "New purges, deletions and expiry cannot be undone: --undo-seconds is 0.";
     /** @param {number} ms */
     const evicted = (ms) =>
       `${plural(evictedMessages, "message")} left the trash early to make room. Latest: ${shortTime(ms, broker.nowMs)}.`;
-    return html`${pageHeader(this.title, summary)} ${when(evictedMs, (ms) => notice("info", evicted(ms)))}
-      <section class="card" aria-label="Trash">
-        ${entries.length ? list(broker, entries) : empty("The trash is empty", "There is nothing to undo.")}
-      </section>`;
+    return [
+      pageHeader(
+        this.title,
+        summary,
+        when(mayErase(broker), () => button("Erase by text", () => openEraseByText(broker), "danger")),
+      ),
+      when(evictedMs, (ms) => notice("info", evicted(ms))),
+      when(entries.length, () => card("Purges and deletions", list(broker, entries))),
+      when(removed.length, () => card("Expired and discarded messages", removedList(broker, removed, horizon))),
+      when(
+        !entries.length && !removed.length,
+        () => html`<div class="card">${empty("The trash is empty", "There is nothing to undo.")}</div>`,
+      ),
+    ];
   }
+}
+
+/**
+ * @param {Broker} broker
+ * @param {Place[]} places
+ * @param {string} horizon
+ */
+function removedList(broker, places, horizon) {
+  /** @param {Place} place */
+  const undo = (place) => {
+    const { name, kind, messages } = place;
+    const extent = `This brings back ${plural(messages, `${kind} message`)}.`;
+    return button(
+      "Undo",
+      () => openOnPlaces({ broker, name, kind, places: [place], horizon }, "Undo", {}, extent),
+      "link",
+    );
+  };
+  return table(places, ({ id }) => id, [
+    {
+      title: "Name",
+      style: "lead",
+      cell: (place) => (hasRole(broker, "read") && !isInEntry(place) ? placeLink(place) : place.name),
+    },
+    { title: "What", cell: (place) => `${PLACES[place.kind]}${isInEntry(place) ? ", and purged or deleted" : ""}` },
+    { title: "Namespace", style: "wide", cell: ({ namespace }) => namespace ?? NONE },
+    { title: "Messages", style: "numeric", cell: ({ messages }) => number(messages) },
+    {
+      title: "Actions",
+      style: "tight unlabelled",
+      cell: (place) => (broker.allowsChanges ? html`<div class="row-actions">${undo(place)}</div>` : NONE),
+    },
+  ]);
+}
+
+/**
+ * Whether a purge or deletion has taken the place along, so that its queue may be gone.
+ * @param {Place} place
+ */
+function isInEntry({ entry }) {
+  return typeof entry === "number";
+}
+
+/** @param {Place} place */
+function placeLink({ name, kind }) {
+  const [topic, subscription] = name.split("/");
+  const page = subscription ? parkedHref({ topic, name: subscription }) : queueHref(name);
+  return html`<a href=${withQuery(page, { place: kind })}>${name}</a>`;
 }
 
 /**

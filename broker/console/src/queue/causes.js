@@ -6,7 +6,7 @@ import { queueHref } from "../core/route.js";
 import { html, nothing, repeat } from "../core/screen.js";
 import { Snapshot } from "../core/snapshot.js";
 import { backlog } from "../core/traffic.js";
-import { openRedriveMatches } from "../messages/actions.js";
+import { openOnSelection } from "../messages/actions.js";
 import { NO_SOURCE } from "../messages/filters.js";
 import { button, card, loaded, when } from "../ui/widgets.js";
 
@@ -67,8 +67,9 @@ function row(scope, group) {
   const filters = { source: source ?? NO_SOURCE, cause };
   const times = new Set([oldestMs, newestMs].map((ms) => shortTime(ms, broker.nowMs)));
   const redrive = () =>
-    openRedriveMatches(
-      scope,
+    openOnSelection(
+      { ...scope, owner: queue, kind: "queue" },
+      "Redrive",
       filters,
       `This moves ${plural(count, "dead letter")} from ${source ?? "no known source"}, and any not counted yet, whatever the list shows. Their cause: ${explanation}`,
     );

@@ -6,7 +6,7 @@ import { number, plural } from "../core/format.js";
 import { hasRole } from "../core/person.js";
 import { hrefWith } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
-import { openBatch } from "../messages/actions.js";
+import { openOnMessage } from "../messages/actions.js";
 import { callerText } from "../trace/timeline.js";
 import { table } from "../ui/table.js";
 import { badge, button, card, empty, when } from "../ui/widgets.js";
@@ -82,10 +82,12 @@ function diagnosis({ blocker, explanation, remedy }, consumers) {
  */
 function actions(scope, { blocker }) {
   return html`<div class="row-actions">
-    ${hasRole(scope.broker, "read") ? html`<a href=${hrefWith({ message: blocker.id, ref: blocker.ref })}>Open</a>` : html`<code>${blocker.id}</code>`}
+    ${hasRole(scope.broker, "read") ? html`<a href=${hrefWith({ place: null, message: blocker.id, ref: blocker.ref })}>Open</a>` : html`<code>${blocker.id}</code>`}
     ${when(scope.broker.allowsChanges, () => [
-      when(blocker.state !== "ready", () => button("Return", () => openBatch(scope, "Return", [blocker]), "link")),
-      button("Delete", () => openBatch(scope, "Delete", [blocker]), "link danger"),
+      when(blocker.state !== "ready", () =>
+        button("Make ready", () => openOnMessage(scope, "Make ready", blocker), "link"),
+      ),
+      button("Delete", () => openOnMessage(scope, "Delete", blocker), "link danger"),
     ])}
   </div>`;
 }

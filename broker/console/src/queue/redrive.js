@@ -3,7 +3,9 @@ import { change, get, getCached, path, withQuery } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
-import { rateField, redriveDeadCopies } from "../messages/copies.js";
+import { ACTIONS, rateField } from "../messages/actions.js";
+import { listPlaces, ofKind } from "../messages/places.js";
+import { runSteps } from "../messages/steps.js";
 import { openAction } from "../ui/dialog.js";
 import { field } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
@@ -89,7 +91,11 @@ export class RedriveBar {
             ${rateField()}${when(kind !== "fifo", () => field("Destination", "to", destination))}
           </div>`,
       run: async ({ to, rate }, job) => {
-        if (source === "subscription" && !to) return redriveDeadCopies(name, rate, job).finally(this.#onChange);
+        if (source === "subscription" && !to) {
+          const { places, horizon } = await listPlaces({ queue: name });
+          const step = { horizon, rate: rate ? Number(rate) : undefined };
+          return runSteps(ofKind(places, "queue"), ACTIONS.Redrive, step, job).finally(this.#onChange);
+        }
         this.#redrive = await change(
           "POST",
           withQuery(path`queues/${name}/redrive`, { rate }),

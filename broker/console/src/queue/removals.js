@@ -12,6 +12,7 @@ const CAUSES = {
   queue_deleted: "Deleted with the queue",
   corrupted: "Lost to corruption",
   history_dropped: "Dropped from the rewind history",
+  trash_dropped: "Erased or dropped from the trash",
   other: "Other",
 };
 

@@ -1,6 +1,6 @@
 // The events and gaps of a trace. Their words come from the broker.
 
-/** @import { Caller, Gap, Place, Trace, TraceEvent } from "../types.js" */
+/** @import { Caller, Gap, Site, Trace, TraceEvent } from "../types.js" */
 import { withQuery } from "../core/api.js";
 import { duration, plural, preciseTime, shortTime } from "../core/format.js";
 import { queueHref, topicHref, traceHref } from "../core/route.js";
@@ -15,13 +15,13 @@ export function callerText({ name, pod, address }) {
   return address ? `${name} at ${address}` : name;
 }
 
-/** @param {Place} place */
+/** @param {Site} place */
 export function placeName({ queue, topic, subscription, alias }) {
   return [queue, topic, alias ?? subscription].filter(Boolean).join("/");
 }
 
 /**
- * @param {Place} place
+ * @param {Site} place
  * @param {string} [tab]
  */
 function placeLink(place, tab) {

@@ -19,7 +19,8 @@ import { button, iconButton, notice, when } from "./widgets.js";
  * @property {string} verb The label of the button.
  * @property {boolean} [destructive]
  * @property {() => unknown} view
- * @property {(values: Values, job: Job) => Promise<string>} run Returns what it did, as a sentence.
+ * @property {(values: Values, job: Job) => Promise<string | (() => void)>} run Returns what it did, as a sentence, or a
+ *   function that opens the next dialog.
  */
 
 /**
@@ -74,8 +75,10 @@ export function openAction({ title, verb, destructive, view, run }) {
   async function submit(values, close, signal) {
     update({ busy: true, failure: "" });
     try {
-      toast(await run(values, { signal, report: (progress) => update({ progress }) }));
+      const result = await run(values, { signal, report: (progress) => update({ progress }) });
       close();
+      if (typeof result === "string") toast(result);
+      else result();
     } catch (error) {
       if (signal.aborted) toast(errorText(error));
       update({ busy: false, progress: "", failure: errorText(error) });
