@@ -5,6 +5,8 @@ OLD keeps the engine version of a backup that it restores, so the cluster begins
 """
 
 import contextlib
+import re
+import struct
 import subprocess
 import sys
 import tarfile
@@ -12,16 +14,28 @@ import tempfile
 from pathlib import Path
 
 import names
+import xxhash
 from ledger import Ledger, verify, wait_for_traffic
 from process import Broker, until
 
 ARCHIVE = Path(__file__).parents[2] / "broker/tests/releases/0.4.0.tar.gz"
+MAGIC = b"cmq-backup\n"
+BLOCK_HEAD = struct.Struct(">IQ")
+
+
+def with_system_clock(backup: bytes) -> bytes:
+    """The archive was made with the manual clock, under which no lease would end. The first block ends with its flag and its time."""
+    length, _ = BLOCK_HEAD.unpack_from(backup, len(MAGIC))
+    start = len(MAGIC) + BLOCK_HEAD.size
+    block = re.sub(rb"\x01[\x80-\xff]+[\x00-\x7f]\Z", b"\0\0", backup[start : start + length])
+    return MAGIC + BLOCK_HEAD.pack(len(block), xxhash.xxh3_64_intdigest(block)) + block + backup[start + length :]
 
 
 def found_cluster(brokers: list[Broker], old: str, work: Path) -> None:
     first = brokers[0]
     with tarfile.open(ARCHIVE) as archive:
         archive.extract("./backup", work, filter="data")
+    (work / "backup").write_bytes(with_system_clock((work / "backup").read_bytes()))
     subprocess.run([old, "restore", "--from", work / "backup", "--data-dir", first.data_dir], check=True)
     for broker in brokers:
         broker.spawn(old)
