@@ -43,7 +43,7 @@ pub struct Room {
     members: Vec<Member>,
     /// The part of the state memory that live messages leave.
     memory_bytes: u64,
-    /// What the trash lanes of live queues hold beyond their peaks.
+    /// What trash lanes hold beyond their peaks.
     excess_bytes: u64,
 }
 
@@ -77,7 +77,7 @@ impl Room {
         self.members.iter().map(|member| member.volume_bytes).min().unwrap_or(u64::MAX)
     }
 
-    /// What the trash lanes of live queues hold beyond their peaks and their share of a volume.
+    /// What trash lanes hold beyond their peaks and their share of a volume.
     pub fn bytes_beyond_share(&self) -> u64 {
         self.excess_bytes.saturating_sub(self.volume_bytes() / TRASH_LANE_SHARES_IN_VOLUME)
     }
