@@ -56,7 +56,7 @@ def test_a_retention_that_drops_messages_is_confirmed(servers, console):
     console.open(broker, "queues/orders?tab=settings")
     console.click("Change settings")
     console.field("Retention (s)").fill("60")
-    expect(console.dialog).to_contain_text("The oldest has waited 10 min")
+    expect(console.dialog).to_contain_text("The oldest was sent 10 min")
     console.field("Type orders to confirm").fill("orders")
     console.confirm("Save")
     wait_until(lambda: broker.bodies("orders") == [])

@@ -117,6 +117,7 @@ def test_an_erasure_outlasts_a_busy_broker_and_a_pass_that_misses_a_match(broker
     wait_until(lambda: broker.call("GET", "places")["places"])
     miss = {"json": {"found": 0, "done": 0, "kept": 0, "searched": 0, "unreadable": 0, "cursor": None}}
     planted = [miss, {"status": 503, "json": {"error": {"code": "busy", "message": "the broker is busy"}}}]
+    console.allow_errors("status of 503")
     console.page.route("**/places/*/erase", lambda it: it.fulfill(**planted.pop()) if planted else it.continue_())
     console.open(broker, "trash")
     count_matches(console, "alice")
