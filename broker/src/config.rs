@@ -182,9 +182,8 @@ pub struct Config {
     /// half of the cgroup's limit, at most 512MiB.
     #[arg(long, env = "CMQ_MEMORY", value_name = "SIZE", value_parser = memory)]
     pub memory: Option<u64>,
-    /// Use this much memory for delayed messages, message groups and deduplication ids, on top of --memory. The minimum is 1MiB. Default: a
-    /// quarter of the
-    /// cgroup's limit, or 256MiB without one.
+    /// Use this much memory for delayed messages, message groups and deduplication ids, on top of --memory. The queues themselves
+    /// may take as much again, and at least 50MiB. The minimum is 1MiB. Default: a quarter of the cgroup's limit, or 256MiB without one.
     #[arg(long, env = "CMQ_STATE_MEMORY", value_name = "SIZE", value_parser = state_memory)]
     pub state_memory: Option<u64>,
     /// Limit each namespace as this YAML file says. It is a list of {namespace, queues, sendsPerSecond, backlog}. The broker reloads it

@@ -118,6 +118,23 @@ fn a_volume_that_is_refused_stays_as_it_was() {
 }
 
 #[test]
+fn a_start_adds_no_shards_into_which_the_queues_do_not_fit() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("data");
+    let flags = |shards| ["--push-loopback-only", "--state-memory=64MiB", shards];
+    let broker = Broker::start(&program(&flags("--shards=1")), &dir);
+    for number in 0..100 {
+        assert_eq!(broker.call(&format!("Action=CreateQueue&queueName=q{number}"))["code"], 0);
+    }
+    drop(broker);
+    let said = refused(&dir, &flags("--shards=400"));
+    assert!(said.contains("--shards is too high") && said.contains("--state-memory to 124MiB"), "{said}");
+    let broker = Broker::start(&program(&flags("--shards=4")), &dir);
+    let shown: Value = serde_json::from_str(&broker.admin("/api/v1/broker").1).unwrap();
+    assert_eq!(shown["shards"], 4);
+}
+
+#[test]
 fn no_slip_in_the_level_of_the_log_hides_why_a_start_fails() {
     let dir = tempfile::tempdir().unwrap();
     for level in ["", "warning", "error", "cmq_storage=debug"] {

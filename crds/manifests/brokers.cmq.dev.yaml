@@ -2431,9 +2431,10 @@ spec:
                 default: 1
                 description: >-
                   Number of shards, over which the messages of a standard queue are spread. Each
-                  is a Raft group, which one pod leads. Can grow while the pods serve, and never
-                  shrinks. The Broker of a Queue gets at least as many shards as `replicas`, if these
-                  are more than `replicationFactor`.
+                  is a Raft group, which one pod leads. Can grow while the pods serve, if the
+                  queues then fit into their memory. It never goes below `status.shards`. The Broker of
+                  a Queue gets at least as many shards as `replicas`, if these are more than
+                  `replicationFactor`.
                 format: int32
                 maximum: 64
                 minimum: 1
@@ -2612,10 +2613,6 @@ spec:
               message: replicas is from 1 to 9; to run no pod and keep the volumes, set stopped to true
               reason: FieldValueInvalid
               rule: self.replicas >= 1 && self.replicas <= 9
-            - fieldPath: .shards
-              message: shards can only grow
-              reason: FieldValueInvalid
-              rule: self.shards >= oldSelf.shards
             - fieldPath: .tls.internalIssuerRef
               message: tls.internalIssuerRef can be set, changed or removed only while stopped is true
               reason: FieldValueInvalid
@@ -2899,6 +2896,12 @@ spec:
           message: "this Broker has data already: a backup is restored into a new Broker"
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore)"
+        - fieldPath: .spec.shards
+          message: shards can only grow
+          reason: FieldValueInvalid
+          rule: >-
+            self.spec.shards >= oldSelf.spec.shards || (has(oldSelf.status) &&
+            has(oldSelf.status.shards) && self.spec.shards >= oldSelf.status.shards)
         - fieldPath: .spec.naming
           message: naming stays PerNamespace, because queues and topics keep their qualified names
           reason: FieldValueInvalid

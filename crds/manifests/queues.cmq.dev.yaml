@@ -28,7 +28,7 @@ spec:
       jsonPath: .status.backlog
       name: Backlog
       type: integer
-    - description: Age of the oldest message, coarse, at most a minute old
+    - description: Longest wait of a message, coarse, at most a minute old
       jsonPath: .status.oldest
       name: Oldest
       type: string
@@ -2367,9 +2367,10 @@ spec:
                     default: 1
                     description: >-
                       Number of shards, over which the messages of a standard queue are spread. Each
-                      is a Raft group, which one pod leads. Can grow while the pods serve, and never
-                      shrinks. The Broker of a Queue gets at least as many shards as `replicas`, if these
-                      are more than `replicationFactor`.
+                      is a Raft group, which one pod leads. Can grow while the pods serve, if the
+                      queues then fit into their memory. It never goes below `status.shards`. The Broker of
+                      a Queue gets at least as many shards as `replicas`, if these are more than
+                      `replicationFactor`.
                     format: int32
                     maximum: 64
                     minimum: 1
@@ -2548,10 +2549,6 @@ spec:
                   message: replicas is from 1 to 9; to run no pod and keep the volumes, set stopped to true
                   reason: FieldValueInvalid
                   rule: self.replicas >= 1 && self.replicas <= 9
-                - fieldPath: .shards
-                  message: shards can only grow
-                  reason: FieldValueInvalid
-                  rule: self.shards >= oldSelf.shards
                 - fieldPath: .tls.internalIssuerRef
                   message: tls.internalIssuerRef can be set, changed or removed only while stopped is true
                   reason: FieldValueInvalid
@@ -2766,6 +2763,12 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9_-]+(\.fifo)?$
                 type: string
+              receivesPerSecond:
+                description: "Largest number of messages that all consumers together get in one second. A tenth of it may go out at once. Beyond it, a receive waits, or gets no message. Default: no limit. No counterpart in CMQ and SQS."
+                format: int32
+                maximum: 1000000
+                minimum: 1
+                type: integer
               retentionSeconds:
                 default: 345600
                 description: "Seconds after which a message is dropped, whether it was received or not. CMQ: `msgRetentionSeconds`. SQS: `MessageRetentionPeriod`."
@@ -2975,6 +2978,10 @@ spec:
                     description: "`spec.pollingWaitSeconds` in force."
                     format: int32
                     type: integer
+                  receivesPerSecond:
+                    description: "`spec.receivesPerSecond` in force; left out if there is no limit."
+                    format: int32
+                    type: integer
                   retentionSeconds:
                     description: "`spec.retentionSeconds` in force."
                     format: int32
@@ -3069,8 +3076,9 @@ spec:
                 type: integer
               oldest:
                 description: >-
-                  Age of the oldest message that is not deleted, rounded (`40s`, `7m`, `3h`,
-                  `2d`). Updated at most once a minute. Left out while the queue is empty.
+                  The longest wait of a message, from when it could be received, rounded (`40s`,
+                  `7m`, `3h`, `2d`). Updated at most once a minute. Left out while no message is
+                  due.
                 maxLength: 16
                 type: string
               queueName:
@@ -3158,6 +3166,10 @@ spec:
           rule: >-
             has(oldSelf.spec.brokerRef) || !has(self.spec.brokerRef) ||
             !(has(oldSelf.spec.broker) || (has(oldSelf.status) && has(oldSelf.status.broker)))
+        - fieldPath: .spec.broker.shards
+          message: shards can only grow
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.spec.broker) || !has(self.spec.broker) || self.spec.broker.shards >= oldSelf.spec.broker.shards"
         - fieldPath: .spec.queueName
           message: queueName cannot be changed
           reason: FieldValueInvalid

@@ -97,11 +97,12 @@ pub use status::BrokerStatus;
     ),
     validation = broker_name(),
     validation = restore_before_data(),
+    validation = shards_only_grow(),
     validation = sharing::naming_kept(),
     validation = sharing::self_service_has_tokens()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
-    replicas_in_range(), shards_only_grow(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods(),
+    replicas_in_range(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods(),
     security::tokens_are_encrypted()
 ]))]
 #[serde(rename_all = "camelCase", default)]
@@ -116,7 +117,7 @@ pub struct BrokerSpec {
     #[schemars(extend("enum" = REPLICATION_FACTORS))]
     pub replication_factor: i32,
     /// Number of shards, over which the messages of a standard queue are spread. Each is a Raft group, which one pod
-    /// leads. Can grow while the pods serve, and never shrinks. The Broker of a Queue gets at least as many shards as
+    /// leads. Can grow while the pods serve, if the queues then fit into their memory. It never goes below `status.shards`. The Broker of a Queue gets at least as many shards as
     /// `replicas`, if these are more than `replicationFactor`.
     #[schemars(range(min = SHARDS.min, max = SHARDS.max))]
     pub shards: i32,
@@ -376,9 +377,14 @@ fn replicas_in_range() -> Rule {
     .field_path(".replicas")
 }
 
-/// Messages never leave their shard.
+/// Messages never leave their shard. Shards that the pods do not have yet can be taken back, because they may not fit into memory.
 fn shards_only_grow() -> Rule {
-    rule("self.shards >= oldSelf.shards", "shards can only grow").field_path(".shards")
+    rule(
+        "self.spec.shards >= oldSelf.spec.shards || \
+         (has(oldSelf.status) && has(oldSelf.status.shards) && self.spec.shards >= oldSelf.status.shards)",
+        "shards can only grow",
+    )
+    .field_path(".spec.shards")
 }
 
 /// Certificates and authority would change in one step, and pods that run would not trust each other until all have loaded them.

@@ -60,7 +60,7 @@ pub use status::QueueStatus;
         name = "Oldest",
         type_ = "string",
         json_path = ".status.oldest",
-        description = "Age of the oldest message, coarse, at most a minute old"
+        description = "Longest wait of a message, coarse, at most a minute old"
     ),
     printcolumn(
         name = "Replicas",
@@ -97,6 +97,7 @@ pub use status::QueueStatus;
     validation = rules::dead_letter_elsewhere(),
     validation = rules::broker_kept(),
     validation = rules::own_broker_kept(),
+    validation = rules::broker_shards_only_grow(),
     validation = rules::queue_name_kept(),
     validation = rules::fifo_kept()
 )]

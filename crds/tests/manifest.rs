@@ -26,8 +26,8 @@ fn the_file_reads_as_the_definition() {
         let read: Value = serde_saphyr::from_str(&text).unwrap();
         assert_eq!(read["spec"]["group"], "cmq.dev");
         assert!(
-            text.len() < 200_000,
-            "client-side apply stores the object in an annotation of at most 256 KiB"
+            read.to_string().len() < 200_000,
+            "client-side apply stores the object as JSON in an annotation of at most 256 KiB"
         );
     }
 }

@@ -204,6 +204,7 @@ def test_a_member_is_added_and_a_step_that_endangers_the_quorum_is_refused(spawn
     assert "Add member 4" in unconfirmed and "Pass --yes" in unconfirmed and len(rows()) == 3
     agree_to(block("add", net))
     assert [" 3 shards " in row for row in rows().values()] == [True] * 4
+    assert "of memory that each broker has" in cmq("members layout --shards 5", code=1)
     assert "cannot be removed" in cmq("members layout --shards 2 --yes", code=1)
     assert "name a member that stays" in cmq("members remove 1 --yes", code=1)
     assert "there is no member 7" in cmq("members remove 7 --yes", code=1)
@@ -222,6 +223,47 @@ def test_a_member_is_added_and_a_step_that_endangers_the_quorum_is_refused(spawn
         assert f"endanger the quorum, because member 4 ({net}1:9625)" in cmq(f"members {change} --yes", code=1)
     cmq(f"members remove {net}1:9625 --yes")
     assert [" yes 4 shards " in row for row in rows().values()] == [True] * 3
+
+
+def fill(directory: str) -> Path:
+    """Takes all room of a broker with a --volume-cap of 1 GiB, which counts the length of a sparse file."""
+    filler = Path(directory, "filler")
+    with filler.open("wb") as file:
+        file.truncate(1 << 30)
+    return filler
+
+
+def test_a_newcomer_without_room_is_refused_or_can_be_removed_while_it_runs(spawn, net):
+    single = spawn("cmq-broker --data-dir n1")
+    until(lambda: "Created" in cmq("queue create orders", code=None))
+    cmq("send orders espresso")
+    single.terminate()
+    single.wait()
+    for host in (1, 2, 3, 4):
+        spawn(f"cmq-broker --data-dir n{host} --join --volume-cap 1GiB", host)
+    until(lambda: "has settled" in cmq("members", code=None))
+    until(lambda: "no member of a cluster yet" in cmq(f"members --url http://{net}2:9326", code=None))
+    grow = f"members add {net}2:9325 --own-address {net}1:9325 --yes"
+    filler = fill("n2")
+    assert "member 2 would have to copy 1 MiB of messages, but has room for 0 MiB" in cmq(grow, code=1)
+    assert list(rows()) == ["1"]
+    filler.unlink()
+    assert "Member 2 copies" in cmq(grow)
+
+    # The volume fills up after the check, so the shard cannot get its three voters.
+    fill("n2")
+    until(lambda: "disk full" in rows()["2"])
+    cmq("send orders latte")
+    until(lambda: "backfilling" in rows()["2"])
+    cmq(f"members add {net}3:9325 --yes --timeout 1", code=NEGATIVE)
+    until(lambda: " catalogue only 1 shard ok" in rows()["3"])
+    assert " yes 1 shard " in rows()["1"] and " catalogue only 0 shards " in rows()["2"]
+    assert "run `cmq members remove 2`" in cmq(f"members add {net}4:9325 --yes", code=1)
+
+    cmq("members remove 2 --yes")
+    cmq(f"members add {net}4:9325 --yes")
+    assert [" yes 1 shard " in row for row in rows().values()] == [True] * 3
+    assert "espresso" in (shown := cmq("peek orders")) and "latte" in shown
 
 
 def test_a_single_broker_with_tls_grows_to_five_and_shrinks(spawn, net, monkeypatch):

@@ -50,6 +50,7 @@ mod keeper;
 mod kept;
 pub(crate) mod keys;
 mod members;
+mod memory;
 mod observe;
 mod open;
 mod pause;

@@ -10,6 +10,8 @@ use crate::wakes::Key;
 
 /// The lowest engine version under which the operator declares and withdraws.
 const ENGINE_VERSION_MIN: i64 = 5;
+/// The first engine version with `receivesPerSecond`.
+const RATE_SINCE: i64 = 6;
 
 /// Whether a pod of a Broker serves, of whatever revision.
 pub(crate) fn serves(broker: &Broker) -> bool {
@@ -102,6 +104,15 @@ pub(crate) fn engine_waits_under(broker: &Broker, version: i64) -> Option<Verdic
         );
         Verdict::waiting(Reason::EngineWaits, detail)
     })
+}
+
+/// Whether a Broker would refuse `receivesPerSecond`. Pods of an older release would call it invalid, which no retry follows.
+pub(crate) fn lacks_rates(broker: &Broker) -> bool {
+    broker
+        .status
+        .as_ref()
+        .and_then(|status| status.engine_version)
+        .is_some_and(|version| version < RATE_SINCE)
 }
 
 /// Whether a pod of this release cannot be in one cluster with a pod of the operator's.

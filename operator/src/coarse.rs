@@ -7,7 +7,7 @@ use crate::admin::MessageCounts;
 pub(crate) struct Coarse {
     /// Messages that wait to be received, to two digits.
     pub backlog: i64,
-    /// Age of the oldest message in one unit; nothing for an empty queue.
+    /// The longest wait of a message in one unit; nothing if none is due.
     pub oldest: Option<String>,
     /// Seconds that consumers need for 99 % of the messages, where some are late. In steps already.
     pub late_work_seconds: Option<u32>,
@@ -17,7 +17,7 @@ impl From<&MessageCounts> for Coarse {
     fn from(counts: &MessageCounts) -> Self {
         Self {
             backlog: two_digits(counts.ready),
-            oldest: counts.oldest_age_ms.map(|age| coarse_age(age / 1_000)),
+            oldest: counts.longest_wait_ms.map(|wait_ms| coarse_age(wait_ms / 1_000)),
             late_work_seconds: counts.late_work_seconds,
         }
     }

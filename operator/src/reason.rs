@@ -104,6 +104,8 @@ reasons! {
         => "Raise spec.shards to spec.replicas, after reading docs/cluster.md#more-shards.",
     AddingShards: "The operator is about to add shards, which you cannot remove later. With several shards, a send with cmq.completes to a queue with message groups can fail."
         => "If a send with cmq.completes gets UnsupportedOperation, send without it and then delete the finished message.",
+    MemoryTooLow: "The queues would not fit into the memory of the pods with the shards or the memory limit of the spec. The pods serve as before."
+        => "Raise the memory in spec.resources to what the message says, or take the change back.",
     ChangeReverted: "Somebody edited a Broker that a Queue owns, and the operator reverted the edit."
         => "Change spec.broker of the Queue, or use `kubectl scale queue`.",
     RolloutStuck: "A pod did not serve after a change. The pods are back at the last revision that worked."
@@ -248,7 +250,7 @@ reasons! {
     DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "The engine version of the Broker is below 5. Its queues and topics serve, but the operator changes only their grants, and deletes only those of a deleted namespace."
+    EngineWaits: "The engine version of the Broker is below 5, or below 6 for a Queue with receivesPerSecond. Its queues and topics serve, but the operator changes only their grants. Below 5 it deletes only those of a deleted namespace."
         => "Upgrade the Broker, or finish its upgrade: see docs/upgrade.md#from-older-releases.",
     TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",

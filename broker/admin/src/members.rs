@@ -1,7 +1,13 @@
 //! `GET` and `PUT /api/v1/members`.
 
+use std::collections::BTreeMap;
+
+use cmq_model::memory::QueueMemory;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+/// The code by which a broker refuses a change for which a member lacks the room or the memory.
+pub const DOES_NOT_FIT: &str = "does_not_fit";
 
 /// The brokers that a cluster is to have, all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -15,6 +21,19 @@ pub struct MembersRequest<M = Member> {
     /// How many members store each message, 3 or 5; None: as many as do now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication_factor: Option<u8>,
+    /// The `resources` that new brokers report, by their volumes. One that is left out is taken without a check.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub newcomers: BTreeMap<String, Resources>,
+}
+
+/// What a broker has for its part of a cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Resources {
+    /// Free space on its volume.
+    pub free_bytes: u64,
+    /// Its `--state-memory`.
+    pub state_memory_bytes: u64,
 }
 
 /// One broker of a cluster.
@@ -56,6 +75,27 @@ pub struct MembersAnswer {
     pub replication_factor: u8,
     /// Those that were ordered, and those that have not left yet.
     pub members: Vec<MemberStatus>,
+    /// What this broker has; None: it is of 0.5.0, which takes neither `newcomers` nor `dryRun`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resources: Option<Resources>,
+    /// What queues take of each broker's memory; None: no majority answers, or the broker is of 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue_memory: Option<QueueMemory>,
+    /// In the response to a change: the members that have to copy messages for it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backfills: Vec<Backfill>,
+}
+
+/// What a change makes a member copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Backfill {
+    /// The member.
+    pub slot: u8,
+    /// About what these messages take on a volume.
+    pub bytes: u64,
+    /// What its volume can take before it refuses sends; None: it has not said.
+    pub room_bytes: Option<u64>,
 }
 
 /// How far a member is.
@@ -77,6 +117,9 @@ pub struct MemberStatus {
     pub wanted: bool,
     /// Groups (the catalogue, and each shard) that have its vote. If it leaves: also those that may still give it one.
     pub votes: u16,
+    /// Shards in which it votes now; None: the broker that answers is of 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard_votes: Option<u16>,
     /// Groups that it only follows.
     pub follows: u16,
     /// Shards whose messages it stores.

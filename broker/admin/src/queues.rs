@@ -121,8 +121,10 @@ pub struct MessageCounts {
     pub rewindable: u64,
     /// When the oldest that is not deleted was sent, Unix milliseconds; nothing for an empty queue.
     pub oldest_sent_ms: Option<u64>,
-    /// Its age in milliseconds.
+    /// Its age in milliseconds, by which it expires.
     pub oldest_age_ms: Option<u64>,
+    /// The longest wait of a message in milliseconds. A delay or a retry backoff is no wait; nothing if no message is due.
+    pub longest_wait_ms: Option<u64>,
     /// Seconds within which consumers finish 99 % of the messages; only where more than 1 % are finished after their visibility
     /// timeout.
     pub late_work_seconds: Option<u32>,

@@ -45,7 +45,7 @@ pub struct History {
     pub end_ms: u64,
     /// Messages that were ready, in flight or delayed.
     pub backlog: Vec<u32>,
-    /// The age of the oldest of them.
+    /// The longest wait of one of them. In a queue, a delay or a retry backoff does not count.
     pub oldest_age_seconds: Vec<u32>,
     /// Messages sent since the sample before.
     pub sent: Vec<u32>,

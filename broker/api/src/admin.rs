@@ -49,7 +49,7 @@ use cmq_net::http::limits::{Limits, READS_ADMIN_ANSWER_WITHIN};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use frame::{BODY_BYTES_MAX, Guard, LARGE_BODY_BYTES_MAX, Port, Route};
+use frame::{BODY_BYTES_MAX, Guard, Port, Route};
 
 pub(crate) use frame::bearer_token;
 pub use frame::{
@@ -64,7 +64,8 @@ pub const CONNECTIONS_MAX: usize = 256;
 ///
 /// Beyond it: the broker closes connections that make no progress, or else responds with status 503. `/livez` and `/readyz` do not count.
 pub const CALLS_MAX: usize = 64;
-/// Bytes of answers of the admin API that clients have not read yet; the largest page has room in it.
+/// Bytes of answers of the admin API that clients have not read yet; the largest page has room in it. Those of teams and
+/// people count against the memory for admin calls instead.
 ///
 /// Beyond it: the caller gets status 503.
 pub const ANSWERS_BYTES_MAX: usize = 32 << 20;
@@ -115,7 +116,7 @@ pub async fn serve(
     let tls = console.settings().admin_tls.clone();
     let port = Port::admin(&ROUTES, metrics.clone(), console.clone(), ready);
     tokio::select! {
-        () = cmq_net::http::serve(listener, port, limits(), metrics.admin_port.clone(), tls, stop) => {}
+        () = cmq_net::http::serve(listener, port, limits(&console), metrics.admin_port.clone(), tls, stop) => {}
         never = console.record_history() => match never {},
     }
 }
@@ -130,7 +131,7 @@ pub async fn serve_console(
     stop: watch::Receiver<bool>,
 ) {
     let guard = Guard::of_console(key, console.options().is_read_only);
-    serve_pages(listener, Port::console(&ROUTES, guard, console, ready), metrics, stop).await;
+    serve_pages(listener, guard, metrics, console, ready, stop).await;
 }
 
 /// As [`serve_console`], for people with an ID token. It takes no other credential, so that its address can be public.
@@ -143,20 +144,28 @@ pub async fn serve_people(
     stop: watch::Receiver<bool>,
 ) {
     let guard = Guard::of_people(sign_in, console.options().is_read_only);
-    serve_pages(listener, Port::console(&ROUTES, guard, console, ready), metrics, stop).await;
+    serve_pages(listener, guard, metrics, console, ready, stop).await;
 }
 
-async fn serve_pages(listener: TcpListener, port: Port, metrics: &Metrics, stop: watch::Receiver<bool>) {
-    let limits = Limits { connections: CONNECTIONS_MAX / 2, ..limits() };
+async fn serve_pages(
+    listener: TcpListener,
+    guard: Guard,
+    metrics: &Metrics,
+    console: Arc<Console>,
+    ready: watch::Receiver<Readiness>,
+    stop: watch::Receiver<bool>,
+) {
+    let limits = Limits { connections: CONNECTIONS_MAX / 2, ..limits(&console) };
+    let port = Port::console(&ROUTES, guard, console, ready);
     cmq_net::http::serve(listener, port, limits, metrics.admin_port.clone(), None, stop).await;
 }
 
-fn limits() -> Limits {
+fn limits(console: &Console) -> Limits {
     Limits {
         connections: CONNECTIONS_MAX,
         calls: CALLS_MAX,
-        // One large request beside all other calls.
-        request_bytes: LARGE_BODY_BYTES_MAX + CALLS_MAX * BODY_BYTES_MAX,
+        // The budget decides which large bodies are read.
+        request_bytes: console.budget_bytes() + CALLS_MAX * BODY_BYTES_MAX,
         answer_bytes: ANSWERS_BYTES_MAX,
         write_timeout: READS_ADMIN_ANSWER_WITHIN,
         ..Limits::default()

@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_access::Access;
 use cmq_base::answers::AnswerShare;
-use cmq_base::wall_clock;
+use cmq_base::{long_work, wall_clock};
 use cmq_cluster::recording::CallerName;
 use cmq_metrics::{CallMetrics, Metrics};
 use cmq_net::http::callers::{Caller, Resource, Taken};
@@ -51,6 +51,11 @@ pub use early::put_off;
 /// What a caller reads who asks for a path that no protocol has.
 const NOWHERE: &str = "nothing here: SQS and SNS clients call /, CMQ clients /v2/index.php, and webhooks /inbox/queues/NAME or \
     /inbox/topics/NAME. Probes, metrics and the admin API are on the admin port (--admin-addr)\n";
+
+/// Bytes of a body that a worker parses itself, in a few milliseconds. A message of 1 MiB in JSON is usually below it.
+const PARSED_IN_PLACE_BYTES_MAX: usize = 3 << 19;
+/// The same in API 3.0, whose parser builds a name for each value.
+const API3_PARSED_IN_PLACE_BYTES_MAX: usize = 128 << 10;
 
 /// Serves clients until `stop` turns true or its sender is gone; then takes no more connections and lets calls in flight
 /// end. Long polls end when the service ends them. Call it once for one set of metrics.
@@ -343,28 +348,46 @@ impl Port {
             Ok(read) => read,
             Err(refusal) => return Read::Answered(self.refuse(protocol, refusal)),
         };
+        let in_place = if protocol == Protocol::Api3 {
+            API3_PARSED_IN_PLACE_BYTES_MAX
+        } else {
+            PARSED_IN_PLACE_BYTES_MAX
+        };
+        let parse = || self.parse(protocol, head, &bytes, in_use, caller);
+        long_work::run_if(bytes.len() > in_place, caller.peer(), parse).await
+    }
+
+    /// Parses a request and checks its signature.
+    fn parse(
+        &self,
+        protocol: Protocol,
+        head: &Parts,
+        bytes: &Bytes,
+        in_use: Option<Taken>,
+        caller: &Caller,
+    ) -> Read {
         let form = match protocol {
-            Protocol::Sqs(sqs::Form::Query) if route::is_signed_token_exchange(&head.headers, &bytes) => {
-                return self.exchange_token(caller, &bytes);
+            Protocol::Sqs(sqs::Form::Query) if route::is_signed_token_exchange(&head.headers, bytes) => {
+                return self.exchange_token(caller, bytes);
             }
             Protocol::Sqs(form) => form,
-            Protocol::Api3 => return self.read_api3(head, &bytes, caller.peer(), in_use),
-            Protocol::Sns => return self.read_sns(head, &bytes, in_use),
+            Protocol::Api3 => return self.read_api3(head, bytes, caller.peer(), in_use),
+            Protocol::Sns => return self.read_sns(head, bytes, in_use),
             Protocol::Cmq | Protocol::Unclear => {
-                let parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &bytes);
+                let parameters = Parameters::parse(head.uri.query().unwrap_or_default(), bytes);
                 match (protocol, parameters) {
                     (Protocol::Unclear, Ok(parameters)) if route::is_token_exchange(&parameters) => {
-                        return self.exchange_token(caller, &bytes);
+                        return self.exchange_token(caller, bytes);
                     }
                     (Protocol::Unclear, Ok(parameters)) => match route::by_parameters(&parameters) {
                         Protocol::Sqs(form) => form,
-                        Protocol::Api3 => return self.read_api3(head, &bytes, caller.peer(), in_use),
-                        Protocol::Sns => return self.read_sns(head, &bytes, in_use),
+                        Protocol::Api3 => return self.read_api3(head, bytes, caller.peer(), in_use),
+                        Protocol::Sns => return self.read_sns(head, bytes, in_use),
                         Protocol::Cmq | Protocol::Unclear => return self.read_cmq(head, parameters, in_use),
                     },
                     // CMQ has no call with so many.
-                    (Protocol::Unclear, Err(_)) if route::has_sns_version(&bytes) => {
-                        return self.read_sns(head, &bytes, in_use);
+                    (Protocol::Unclear, Err(_)) if route::has_sns_version(bytes) => {
+                        return self.read_sns(head, bytes, in_use);
                     }
                     (Protocol::Unclear, Err(_)) => sqs::Form::Query,
                     (_, Ok(parameters)) => return self.read_cmq(head, parameters, in_use),
@@ -382,7 +405,7 @@ impl Port {
             head,
             self.0.is_tls,
             wall_clock::now().as_secs(),
-            &bytes,
+            bytes,
         );
         let in_use = in_use.filter(|_| !request.is_receive());
         Read::Sqs(request, in_use)

@@ -10,6 +10,7 @@ use cmq_cluster::types::{QuotaExceeded, ServiceError};
 use cmq_declarations::declare::Problem;
 use cmq_engine::attributes::DelayError;
 use cmq_engine::catalogue::Realm;
+use cmq_model::memory::{QueueMemory, Shortfall};
 use cmq_topics::TopicError;
 use cmq_topics::filter::FilterError;
 
@@ -56,6 +57,10 @@ fn text() -> String {
     "orders".to_owned()
 }
 
+fn shortfall() -> Shortfall {
+    Shortfall(QueueMemory::default())
+}
+
 fn service_errors() -> Rows<ServiceError> {
     let plain = variants! {
         ServiceError {
@@ -64,12 +69,13 @@ fn service_errors() -> Rows<ServiceError> {
             InUseAsDeadLetterQueue(text()), DeadLetterQueueMissing(text()), DeadLetterNesting(text()),
             DeadLetterTooManySources(text()), DeadLetterKind(text()), PurgedTooSoon(text(), 1),
             RewindOff(text()), RewindTime { earliest: 1 }, RewindFifo(text()), RewindAboveRetention(text()),
-            KindIsFixed(text()), TimeToLiveNotBelowRetention(text()), LabelsTooLarge(text()),
+            KindIsFixed(text()), EngineWaits("receivesPerSecond"), TimeToLiveNotBelowRetention(text()), LabelsTooLarge(text()),
             Declared(text(), text()), RedriveTargetMissing(text()), RedriveKind(text()),
             RedriveOfSource(text()), MembersWrong, NoMemberStays, NoMajorityStays, QueueChanged(text()),
             QueueClosed(text()), MessageTooLarge { size: 2, limit: 1 }, HeapFull, TooManyInFlightOrDelayed,
             QueueRate, ManageRate, HandleInvalid, HandleStale, MessageGone, HiddenTooLong, Unknown, DiskFull,
             Stopping, Internal(text()), BacklogFull(text()), Busy("a bound is reached"), MemoryFull,
+            QueueMemoryFull(shortfall()),
         }
         besides DelayTooLong, Quota
     };
@@ -87,7 +93,8 @@ fn topic_errors() -> Rows<TopicError> {
             TopicMissing(text()), TopicExists(text()), TopicInUse(text()), SubscriptionMissing,
             TooManyTopics, TooManySubscriptions, Declared(text()), Forbidden("no"), Immutable("fifo"),
             Invalid(text()), Endpoint(text()), TokenInvalid, MessageTooLarge { size: 2, limit: 1 },
-            OnlyDeclared, NoCreation, SettingsShareUsed, TextsTooLong,
+            OnlyDeclared, NoCreation, SettingsShareUsed, TextsTooLong, NoMemoryForTopic(shortfall()),
+            NoMemoryForSubscription(shortfall()),
         }
         besides Service, Filter
     };

@@ -2,6 +2,7 @@
 
 use cmq_admin::access::{GRANTS_TAG, Grant};
 use cmq_engine::catalogue::{LabelChange, Labels};
+use cmq_engine::limits::LABELS_BYTES_MAX;
 
 /// Tags of a queue or topic at most.
 pub(crate) const TAGS_MAX: usize = 50;
@@ -18,7 +19,7 @@ pub(crate) fn label(key: &str, value: &str) -> Result<LabelChange, String> {
     let label = || (format!("{PREFIX}{key}").into(), Some(value.into()));
     // Grants may be longer than other values, and have a wildcard.
     if key == GRANTS_TAG {
-        return Grant::parse_tag(value).map(|_| label());
+        return check_grants(value).map(|()| label());
     }
     let is_allowed = |text: &str| {
         text.chars().all(|character| {
@@ -33,6 +34,14 @@ pub(crate) fn label(key: &str, value: &str) -> Result<LabelChange, String> {
         "Tag {key:.128} is invalid. Allowed are letters, digits, spaces and _.:/=+-@, in keys 1 to {KEY_CHARS_MAX} that do \
          not begin with aws:, in values up to {VALUE_CHARS_MAX}."
     ))
+}
+
+/// Validates the value of [`GRANTS_TAG`]. One that is too long to be stored is not parsed.
+pub(crate) fn check_grants(value: &str) -> Result<(), String> {
+    if value.len() > LABELS_BYTES_MAX {
+        return Err(format!("the tag {GRANTS_TAG} may have {LABELS_BYTES_MAX} bytes"));
+    }
+    Grant::parse_tag(value).map(drop)
 }
 
 /// The tags among some labels.

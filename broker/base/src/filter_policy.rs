@@ -1,16 +1,31 @@
 //! SNS filter policies: keys, nesting and `$or`. The broker matches messages with them, and `cmq import` validates them.
+//!
+//! All policies look up in the indexes of one [`Document`], so they cost about its size plus their own. Two things can cost more, and
+//! count as [`Document::steps`]: keys that must meet in one element of an array, each of which holds in many elements; and wildcards
+//! with several parts, each of which occurs in many texts.
 
 mod branch;
+mod column;
 mod condition;
+mod document;
+mod index;
 mod number;
+mod path;
 mod pattern;
+#[cfg(test)]
+mod tests;
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
 use branch::Branch;
+use column::Column;
 use condition::Condition;
+use document::{NodeId, Scalar};
+
+pub use document::{AttributeValue, Document};
 
 /// Maximum number of keys at the top level of a policy.
 const KEYS_MAX: usize = 5;
@@ -100,21 +115,21 @@ impl Policy {
         Ok(Some(Self { branches, root }))
     }
 
-    /// Whether a JSON object meets the policy.
-    pub fn matches(&self, document: &Value) -> bool {
+    /// Whether a document meets the policy.
+    pub fn matches(&self, document: &Document) -> bool {
         match &self.branches {
-            Some(branches) => branches.iter().any(|branch| branch.unmet(document).next().is_none()),
+            Some(branches) => branches.iter().any(|branch| branch.is_met(document)),
             None => self.failed_fields(Some(document)).is_empty(),
         }
     }
 
     /// The fields that fail even on their own, each with whether it is below an `$or`. Without a document, all fail.
-    pub fn failed_fields(&self, document: Option<&Value>) -> Vec<(&Field, bool)> {
+    pub fn failed_fields(&self, document: Option<&Document>) -> Vec<(&Field, bool)> {
         self.root.failed_fields(document)
     }
 
     /// The fewest fields that keep a document from matching, also those that hold only in another element of an array.
-    pub fn unmet_fields(&self, document: &Value) -> Vec<&Field> {
+    pub fn unmet_fields(&self, document: &Document) -> Vec<&Field> {
         let unmet = self.branches.iter().flatten().map(|branch| Vec::from_iter(branch.unmet(document)));
         unmet.min_by_key(Vec::len).unwrap_or_default()
     }
@@ -131,16 +146,20 @@ impl Field {
         &self.source
     }
 
-    /// The scalars that a document has at this key, in all elements of its arrays.
-    pub fn leaves<'a>(&self, document: &'a Value) -> Vec<&'a Value> {
-        let mut leaves = Vec::new();
-        collect_leaves(document, &self.path, &mut leaves);
-        leaves
+    /// The scalars that a document has at this key, in all elements of its arrays. Texts are cut after about `text_bytes`, not before.
+    pub fn excerpts<'a>(
+        &self,
+        document: &'a Document,
+        text_bytes: usize,
+    ) -> impl Iterator<Item = Value> + use<'a> {
+        let leaves = self.column(document).map(Column::leaves).unwrap_or_default();
+        leaves.iter().map(move |leaf| document.excerpt(*leaf, text_bytes))
     }
 
     /// Whether a scalar meets one of the conditions other than `exists: false`.
     pub fn accepts(&self, scalar: &Value) -> bool {
-        self.conditions.iter().any(|condition| condition.accepts(scalar))
+        Scalar::of(scalar)
+            .is_some_and(|scalar| self.conditions.iter().any(|condition| condition.accepts(scalar)))
     }
 
     /// Whether a condition can hold for a key that has a value, or for one that has none.
@@ -148,10 +167,30 @@ impl Field {
         self.conditions.iter().any(|condition| matches!(condition, Condition::Absent) != is_present)
     }
 
-    fn holds(&self, document: &Value) -> bool {
-        let leaves = self.leaves(document);
-        leaves.iter().any(|leaf| self.accepts(leaf))
-            || self.accepts_presence(false) && leaves.iter().all(|leaf| leaf.is_null())
+    fn holds(&self, document: &Document) -> bool {
+        self.has_any(document, &self.conditions)
+            || self.accepts_presence(false) && !self.has_any(document, &[Condition::Present])
+    }
+
+    /// Whether a scalar at this key meets one of `conditions`.
+    fn has_any(&self, document: &Document, conditions: &[Condition]) -> bool {
+        self.search(document, conditions, |_| ControlFlow::Break(())).is_break()
+    }
+
+    /// Shows `visit` the scalars at this key that meet each of `conditions` in turn, until it breaks.
+    fn search(
+        &self,
+        document: &Document,
+        conditions: &[Condition],
+        mut visit: impl FnMut(&[NodeId]) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        let Some(column) = self.column(document) else { return ControlFlow::Continue(()) };
+        let mut of_scalars = conditions.iter().filter(|condition| !matches!(condition, Condition::Absent));
+        of_scalars.try_for_each(|condition| column.search(document, condition, &mut visit))
+    }
+
+    fn column<'a>(&self, document: &'a Document) -> Option<&'a Column> {
+        document.path(self.key())?.column.as_deref()
     }
 }
 
@@ -209,7 +248,7 @@ impl Level<'_> {
 }
 
 impl Node {
-    fn failed_fields(&self, document: Option<&Value>) -> Vec<(&Field, bool)> {
+    fn failed_fields(&self, document: Option<&Document>) -> Vec<(&Field, bool)> {
         match self {
             Self::All(parts) => parts.iter().flat_map(|part| part.failed_fields(document)).collect(),
             Self::Any(parts) => {
@@ -238,23 +277,5 @@ impl Node {
             Self::All(parts) | Self::Any(parts) => parts.iter().map(Self::listed_patterns).sum(),
             Self::Field(field) => field.conditions.iter().map(Condition::listed_patterns).sum(),
         }
-    }
-}
-
-/// Collects the scalars at `path`, through arrays at any depth. Keys of the document may contain dots themselves, so each is tried
-/// as a prefix of the path. No value is visited twice, and the JSON parser has bounded the depth.
-fn collect_leaves<'a>(value: &'a Value, path: &str, leaves: &mut Vec<&'a Value>) {
-    match value {
-        Value::Array(elements) => elements.iter().for_each(|element| collect_leaves(element, path, leaves)),
-        Value::Object(members) => {
-            let Some(path) = path.strip_prefix('.') else { return };
-            for (key, member) in members {
-                if let Some(rest) = path.strip_prefix(key.as_str()) {
-                    collect_leaves(member, rest, leaves);
-                }
-            }
-        }
-        leaf if path.is_empty() => leaves.push(leaf),
-        _ => {}
     }
 }

@@ -1,5 +1,5 @@
-//! Small tools that several layers of the broker need: checksums, the wall clock, file watching, text, filter policies, and the memory
-//! budget of responses.
+//! Small tools that several layers of the broker need: checksums, the wall clock, file watching, text, filter policies, the threads
+//! for long work, and the memory budget of responses.
 //!
 //! This crate holds no state of the broker and uses only `cmq-engine` and `cmq-admin`. Each module stands alone, so start at the one that
 //! you need.
@@ -14,6 +14,7 @@ pub mod flags;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+pub mod long_work;
 pub mod metrics;
 pub mod output;
 pub mod sigv4;

@@ -140,6 +140,9 @@ pub struct QueueAttributes {
 /// By this limit, which no other queue may have, stored attributes tell a relay.
 const RELAY_GROUP_LIMIT: u32 = u32::MAX;
 
+/// Introduces a receive rate, in the place where other attributes begin with their kind. Only engine version 6 has any.
+const RATE_TAG: u8 = 40;
+
 impl From<QueueSettings> for QueueAttributes {
     /// A standard queue.
     fn from(settings: QueueSettings) -> Self {
@@ -192,10 +195,14 @@ impl QueueAttributes {
             max_message_bytes,
             max_messages,
             max_in_flight,
+            receives_per_second,
             groups: _,
             max_delayed,
             paused,
         } = self.settings;
+        if let Some(rate) = receives_per_second {
+            out.u8(RATE_TAG).int(rate.into());
+        }
         let kind = match self.kind {
             QueueKind::Standard => 0,
             QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => 1,
@@ -224,7 +231,11 @@ impl QueueAttributes {
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let kind = match from.u8()? {
+        let (receives_per_second, kind) = match from.u8()? {
+            RATE_TAG => (Some(from.int32()?), from.u8()?),
+            kind => (None, kind),
+        };
+        let kind = match kind {
             0 => QueueKind::Standard,
             1 => QueueKind::Fifo { deduplication: DeduplicationScope::Queue },
             2 => QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup },
@@ -232,6 +243,7 @@ impl QueueAttributes {
         };
         let (content_based_deduplication, closed) = (from.flag()?, from.flag()?);
         let mut settings = QueueSettings {
+            receives_per_second,
             paused: from.flag()?,
             delay_seconds: from.int32()?,
             visibility_timeout_seconds: from.int32()?,

@@ -41,6 +41,7 @@ pub use dead_copies::DEAD_COPIES_LEASE_MS;
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use owner::{Creator, Declarer, DeletionPolicy, ObjectRef, Owner, Realm};
+pub use placement::Layout;
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;

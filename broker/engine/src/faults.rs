@@ -212,6 +212,12 @@ faults! {
         TrashEndsEarly,
         /// The untouched messages of a FIFO group expire while one of the group is in flight.
         LeasedGroupAges,
+        /// Message groups take plain turns, however many leases each has.
+        LeasesIgnored,
+        /// A delivery takes no token from the bucket of its shard.
+        RateIgnored,
+        /// A message counts as waiting from its send, although it was due only later.
+        DelayCountsAsWaiting,
     }
 }
 

@@ -66,6 +66,7 @@ fn attributes() -> QueueAttributes {
             max_message_bytes: 2_008,
             max_messages: 2_000_009,
             max_in_flight: 210,
+            receives_per_second: None,
             groups: Some(GroupLimits { max_in_flight: 211 }),
             max_delayed: 212,
             paused: false,

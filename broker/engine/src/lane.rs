@@ -19,6 +19,7 @@ mod salvage;
 mod small_map;
 mod trash;
 mod untouched;
+mod waiting;
 
 use std::ops::Range;
 
@@ -120,9 +121,6 @@ pub(crate) struct Passed {
     /// Numbers of the chunks in which records of finished messages were forgotten.
     pub(crate) records: Range<u64>,
 }
-
-/// Place of a lane among the lanes that have something to hand out: high priorities first, then in turn.
-pub(crate) type ReadyKey = (u8, u64, LaneId);
 
 /// What the messages of a lane are to their queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -290,7 +288,11 @@ impl Lane {
         }
         self.sort_open();
         let first = self.open_first();
+        let head = self.open.front().filter(|head| first == self.fresh && head.due_after_seconds > 0);
         let row = Chunk::encode(|out| std::mem::take(&mut self.open).encode(first, out));
+        if let Some(head) = head {
+            self.note_fresh_due(head.due_ms());
+        }
         Some(((self.tail - 1) / CHUNK_MESSAGES, row))
     }
 
@@ -373,8 +375,8 @@ impl Lane {
     }
 
     /// Makes a message ready where it stands, and says whether it keeps its record. A delayed one that `fresh` has not passed is then as
-    /// if it was never delayed. With `parks` it waits for all that the lane has now.
-    pub(crate) fn give_back(&mut self, sequence: u64, parks: bool) -> bool {
+    /// if it was never delayed. Any other gets `slot`, and with `parks` it waits for all that the lane has now.
+    pub(crate) fn give_back(&mut self, sequence: u64, slot: Slot, parks: bool) -> bool {
         let Some(record) = self.records.get(sequence) else { return false };
         match record.state {
             State::Delayed { .. } if sequence >= self.fresh => {
@@ -382,7 +384,8 @@ impl Lane {
                 return false;
             }
             State::Leased { .. } | State::Waiting { .. } | State::Delayed { .. } => {
-                self.set_state(sequence, State::Returned { behind: if parks { self.tail } else { 0 } });
+                let state = State::Returned { behind: if parks { self.tail } else { 0 } };
+                self.records.set(sequence, Record { slot, state, ..record });
             }
             State::Returned { .. } | State::Finished => {}
         }

@@ -30,6 +30,7 @@ pub mod memory;
 pub mod message;
 pub mod outcome;
 mod queue;
+pub mod rate;
 pub mod retention;
 pub mod row;
 pub mod shard;

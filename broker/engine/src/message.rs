@@ -8,9 +8,15 @@ use crate::outcome::Digest;
 const POSITION_BITS: u32 = ENTRY_BODIES_MAX.trailing_zeros();
 /// Introduces [`DeadLetter::earlier_receives`] in a row. Engine version 1 never writes it.
 const EARLIER_RECEIVES_TAG: u8 = 40;
+/// Says in a row that the message was received or moved. It stands below the size.
+const HAS_PAST: u64 = 1;
+/// Says that [`Slot::due_after_seconds`] follows. It stands above the size, and only engine version 6 writes it.
+const HAS_DUE: u64 = 1 << (u32::BITS + 1);
 
 /// Address of a body in its shard's log, and so the number of the message in its shard. Grows with every send.
+// Its padding would enlarge every slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(Rust, packed(4))]
 pub struct BodyRef {
     /// Index of the log entry.
     pub index: u64,
@@ -59,11 +65,16 @@ pub struct Slot {
     pub receive_count: u32,
     /// Stamp of the send, which starts the retention clock. A dead letter keeps it, but in a FIFO queue it has that of its move.
     pub sent_ms: u64,
+    /// Seconds from `sent_ms` until a receive could get it, rounded up. The end of a backoff and a move renew it. Engine versions
+    /// before 6 leave it at 0, and so does the record of a message that is still delayed.
+    pub due_after_seconds: u32,
     /// Stamp of the first receive; 0 before it.
     pub first_received_ms: u64,
     /// Where it was given up; None for a message that was sent to its queue.
     pub dead_letter: Option<DeadLetter>,
 }
+
+const _: () = assert!(size_of::<Slot>() <= 56, "a larger slot enlarges every record and chunk page");
 
 /// How a message came into a dead-letter queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,14 +102,27 @@ pub enum DeadLetterReason {
 impl Slot {
     /// A message that was just sent.
     pub const fn new(body: BodyRef, bytes: u32, sent_ms: u64) -> Self {
-        Self { body, bytes, receive_count: 0, sent_ms, first_received_ms: 0, dead_letter: None }
+        Self {
+            body,
+            bytes,
+            receive_count: 0,
+            sent_ms,
+            due_after_seconds: 0,
+            first_received_ms: 0,
+            dead_letter: None,
+        }
     }
 
-    /// The same message, as if it was never received.
+    /// Since when a receive could get it, or up to a second later.
+    pub fn due_ms(&self) -> u64 {
+        self.sent_ms.saturating_add(u64::from(self.due_after_seconds) * 1_000)
+    }
+
+    /// The same message, as if it was never hidden or received.
     #[must_use]
     pub(crate) fn unreceived(self) -> Self {
         let dead_letter = self.dead_letter.map(|moved| DeadLetter { earlier_receives: 0, ..moved });
-        Self { receive_count: 0, first_received_ms: 0, dead_letter, ..self }
+        Self { receive_count: 0, due_after_seconds: 0, first_received_ms: 0, dead_letter, ..self }
     }
 
     /// Receives from the queue that holds the message now.
@@ -107,17 +131,21 @@ impl Slot {
     }
 
     /// The size, and whether anything happened to the message since it was sent: most have no more to say.
-    fn bytes_and_flag(&self) -> u64 {
+    fn bytes_and_flags(&self) -> u64 {
         let has_past = self.receive_count > 0 || self.first_received_ms > 0 || self.dead_letter.is_some();
-        u64::from(self.bytes) << 1 | u64::from(has_past)
+        let due_flag = if self.due_after_seconds > 0 { HAS_DUE } else { 0 };
+        due_flag | u64::from(self.bytes) << 1 | u64::from(has_past)
     }
 
     pub(crate) fn encode(&self, base: &Slot, out: &mut Writer) {
-        let bytes_and_flag = self.bytes_and_flag();
+        let bytes_and_flags = self.bytes_and_flags();
         out.delta(self.body.packed(), base.body.packed())
-            .delta(bytes_and_flag, base.bytes_and_flag())
+            .delta(bytes_and_flags, base.bytes_and_flags())
             .delta(self.sent_ms, base.sent_ms);
-        if bytes_and_flag & 1 == 0 {
+        if bytes_and_flags & HAS_DUE != 0 {
+            out.delta(self.due_after_seconds.into(), base.due_after_seconds.into());
+        }
+        if bytes_and_flags & HAS_PAST == 0 {
             return;
         }
         out.int(u64::from(self.receive_count)).delta(self.first_received_ms, self.sent_ms);
@@ -138,10 +166,14 @@ impl Slot {
 
     pub(crate) fn decode(base: &Slot, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let body = BodyRef::checked(from.delta(base.body.packed())?).ok_or_else(|| from.error())?;
-        let bytes_and_flag = from.delta(base.bytes_and_flag())?;
-        let bytes = u32::try_from(bytes_and_flag >> 1).map_err(|_| from.error())?;
+        let bytes_and_flags = from.delta(base.bytes_and_flags())?;
+        let bytes = u32::try_from((bytes_and_flags & !HAS_DUE) >> 1).map_err(|_| from.error())?;
         let mut slot = Self::new(body, bytes, from.delta(base.sent_ms)?);
-        if bytes_and_flag & 1 == 0 {
+        if bytes_and_flags & HAS_DUE != 0 {
+            let seconds = from.delta(base.due_after_seconds.into())?;
+            slot.due_after_seconds = u32::try_from(seconds).map_err(|_| from.error())?;
+        }
+        if bytes_and_flags & HAS_PAST == 0 {
             return Ok(slot);
         }
         slot.receive_count = from.int32()?;

@@ -1,8 +1,7 @@
 //! One queue on one shard: its lanes, whose turn it is, what is due, and the rules of a message's life.
 //!
-//! `ready` orders the lanes that have messages: they take turns, however many each has in flight. Each priority has a lane of
-//!   its own, and these come first. A group that has as many in flight as its queue allows is not in `ready`. Where there is such a limit, each
-//!   group has its shard, as in a FIFO queue.
+//! `ready` orders the lanes that have messages, as `ready.rs` says. Each priority has a lane of its own. A group that has as many in flight
+//! as its queue allows is not in `ready`. Where there is such a limit, each group has its shard, as in a FIFO queue.
 //!
 //! A changed attribute holds for every message at once, except for delays and leases that have begun. A parked message stays parked. A
 //! wait for a retry can get shorter, never longer.
@@ -22,6 +21,8 @@ mod lanes;
 mod ledger;
 mod operate;
 mod pack;
+mod rate;
+mod ready;
 mod receive;
 mod redrive;
 mod remains;
@@ -35,6 +36,7 @@ mod take;
 mod trash;
 mod trash_lanes;
 mod visibility;
+mod waiting;
 mod watermarks;
 mod work;
 
@@ -45,12 +47,13 @@ use crate::catalogue::{Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
 use crate::faults::{self, Fault};
-use crate::lane::{Head, Lane, ReadyKey};
+use crate::lane::{Head, Lane};
 use crate::ledger::{Ledger, Removals};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
 use crate::memory::{DELAY_BYTES, RECORD_BYTES, RECORD_TABLES_BYTES, TIMER_BYTES};
 use crate::message::{BodyRef, DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
+use crate::rate::TokenBucket;
 use crate::retention::RetentionFloor;
 use crate::row::Dirty;
 use crate::shard::Sizes;
@@ -60,6 +63,7 @@ use crate::version::EngineVersion;
 use attempts::Attempt;
 use carried::CarriedLeases;
 use lanes::Lanes;
+use ready::ReadyKey;
 use redrive::Task;
 pub(crate) use rows::{Standing, capture_contents};
 use schedules::Schedules;
@@ -120,6 +124,10 @@ pub(crate) enum Cause {
 pub struct Next {
     /// How urgent it is: 0 comes first, which is what a rewind brought back. The priorities follow.
     pub rank: u8,
+    /// The leases of its group on this shard. Messages without a group count as one group. 0 before engine version 6.
+    pub leases: u32,
+    /// Whether the queue has message groups on this shard. If it has none on any, `leases` must not decide between shards.
+    pub has_groups: bool,
     /// About when it was sent, milliseconds since 1970.
     pub sent_ms: u64,
     /// Whether its age must not decide between shards: the queue has message groups or other lanes that take turns here, or the
@@ -181,8 +189,10 @@ pub(crate) struct Queue {
     rewound: BTreeSet<LaneId>,
     /// Lanes of messages that have expired or were discarded, the oldest first.
     trash: BTreeSet<LaneId>,
-    /// Whether engine version 6 is in force, which has such lanes.
-    pub(crate) has_trash_lanes: bool,
+    /// Whether engine version 6 is in force. It has trash lanes, due times and rates, and orders groups by their leases.
+    pub(crate) is_at_version_6: bool,
+    /// What limits the rate of receives.
+    bucket: TokenBucket,
     /// Number of the latest rewind that was done.
     rewinds_done: u64,
     redrive: Task,
@@ -204,6 +214,8 @@ pub(crate) struct Queue {
     in_flight: u64,
     /// Those of them that receivers have: the others wait for their retry.
     leased: u32,
+    /// Those of the leased ones that have no group.
+    leased_without_group: u32,
     delayed: u64,
     records: usize,
     /// Those of the records that stand for holes.
@@ -240,7 +252,8 @@ impl Queue {
             segments: BTreeMap::new(),
             rewound: BTreeSet::new(),
             trash: BTreeSet::new(),
-            has_trash_lanes: false,
+            is_at_version_6: false,
+            bucket: TokenBucket::default(),
             rewinds_done: 0,
             redrive: Task::default(),
             returns_to: None,
@@ -257,6 +270,7 @@ impl Queue {
             stored: 0,
             in_flight: 0,
             leased: 0,
+            leased_without_group: 0,
             delayed: 0,
             records: 0,
             holes: 0,
@@ -274,6 +288,9 @@ impl Queue {
     pub(crate) fn inherit(&mut self, purged: &Self) {
         (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
         self.watermarks.clone_from(&purged.watermarks);
+        if self.receive_rate() == purged.receive_rate() {
+            self.bucket = purged.bucket;
+        }
         if !faults::is_active(Fault::PurgeForgetsCounts) {
             self.ledger = purged.ledger;
         }
@@ -312,6 +329,11 @@ impl Queue {
         (self.stored, self.in_flight, self.delayed)
     }
 
+    /// Messages that are neither in flight nor delayed.
+    pub(crate) fn active(&self) -> u64 {
+        self.stored - self.in_flight - self.delayed
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.stored == 0
     }
@@ -344,23 +366,26 @@ impl Queue {
         if self.attributes.settings.paused {
             return None;
         }
-        let (id, head) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
-            (id, self.lanes.get(id)?.head(self.is_fifo(), 0))
-        } else {
-            let (_, id, sequence) = self.timers.first().filter(|(due_ms, ..)| *due_ms <= stamp_ms)?;
-            (id, Head::Returned(*sequence))
-        };
+        let (id, head) =
+            if let Some(ReadyKey { lane: id, .. }) = self.ready.first().filter(|_| self.room() > 0) {
+                (id, self.lanes.get(id)?.head(self.is_fifo(), 0))
+            } else {
+                let (_, id, sequence) = self.timers.first().filter(|(due_ms, ..)| *due_ms <= stamp_ms)?;
+                (id, Head::Returned(*sequence))
+            };
         let lane = self.lanes.get(id)?;
         let record = if let Head::Returned(sequence) = head { lane.records.get(sequence) } else { None };
         // A lease that has ended makes its lane go first only if the message is not parked then.
         let is_rewound = self.rewound.contains(id) && record.is_none_or(|record| !self.parks(&record));
         let is_first = self.is_fifo() || lane.goes_first() || is_rewound;
         let rank = if is_first { 0 } else { rank_of(*id) };
-        let mut ranks = self.ready.iter().map(|(rank, ..)| rank);
-        let has_equal_lanes = ranks.next().is_some_and(|first| *first > 0 && ranks.next() == Some(first));
+        let mut ranks = self.ready.iter().map(|key| key.rank);
+        let has_equal_lanes = ranks.next().is_some_and(|first| first > 0 && ranks.next() == Some(first));
         let has_failed = record.is_some_and(|record| record.generation >= RECEIVES_IN_FRONT);
         Some(Next {
             rank,
+            leases: self.leases_of(lane),
+            has_groups: self.lanes.groups() > 0,
             sent_ms: record.map_or(lane.fresh_sent_ms, |record| record.slot.sent_ms),
             takes_turns: self.lanes.groups() > 0 || has_equal_lanes || has_failed,
         })
@@ -372,11 +397,11 @@ impl Queue {
             return 0;
         }
         let lowest = rank_of(DEFAULT_LANE);
-        for (rank, _, id) in self.ready.iter().take_while(|(rank, ..)| *rank < lowest) {
-            let lane = &self.lanes[id];
+        for key in self.ready.iter().take_while(|key| key.rank < lowest) {
+            let lane = &self.lanes[&key.lane];
             match taken.checked_sub(lane.untouched() + (lane.returned() + lane.parked()) as u64) {
                 Some(left) => taken = left,
-                None => return *rank,
+                None => return key.rank,
             }
         }
         lowest
@@ -384,7 +409,7 @@ impl Queue {
 
     /// See [`crate::shard::Shard::available`].
     pub(crate) fn available(&self, receives: u64) -> u64 {
-        let active = (self.stored - self.in_flight - self.delayed).min(self.room());
+        let active = self.active().min(self.room());
         let lanes = self.ready.len() as u64;
         match self.attributes.group_limit() {
             _ if self.is_fifo() && lanes <= receives => 0,
@@ -393,11 +418,9 @@ impl Queue {
         }
     }
 
-    /// Whether a standard queue has messages ready that have no group. Their lanes are the first and the last ones, and those that a
-    /// rewind brought back.
+    /// Whether a standard queue has messages ready that have no group.
     fn has_ready_without_group(&self) -> bool {
-        let mut others = self.lanes.range(..=DELAYED_LANE).chain(self.lanes.range(LaneId(self.next_lane)..));
-        !self.rewound.is_empty() || others.any(|(_, lane)| lane.listing.rank.is_some())
+        !self.rewound.is_empty() || self.lanes_without_group().any(|(_, lane)| lane.listing.rank.is_some())
     }
 
     /// Whether a delay or a lease, or the time of a message that came back, has ended and waits to be handled.
@@ -461,7 +484,7 @@ impl Queue {
     /// The chunk pages that a receive of `max` messages may touch.
     pub(crate) fn receive_pages(&self, max: u16) -> Vec<ChunkKey> {
         let lanes = usize::from(max).min(LANES_TOUCHED_MAX);
-        self.ready.iter().take(lanes).flat_map(|(_, _, id)| self.lane_pages(*id)).collect()
+        self.ready.iter().take(lanes).flat_map(|key| self.lane_pages(key.lane)).collect()
     }
 
     /// The chunk pages at the head of a lane.

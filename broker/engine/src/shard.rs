@@ -316,10 +316,10 @@ impl Shard {
         }
         if self.engine.has_takes() && !before.has_takes() {
             for id in Vec::from_iter(self.queues()) {
-                self.on_queue(id, &Pages::default(), |queue, _| queue.begin_trash_lanes());
+                self.on_queue(id, &Pages::default(), |queue, _| queue.begin_version_6());
             }
             for epoch in Vec::from_iter(self.trash()) {
-                self.on_trashed(epoch, &Pages::default(), |queue, _| queue.begin_trash_lanes());
+                self.on_trashed(epoch, &Pages::default(), |queue, _| queue.begin_version_6());
             }
         }
     }

@@ -67,6 +67,9 @@ pub const CONSISTENT_BACKUPS_SINCE: u32 = 6;
 /// The first version with [`Command::Take`](crate::command::Command::Take), with trash lanes, and with holes that are bits.
 pub const TAKE_SINCE: u32 = 6;
 
+/// The first version whose queues may have [`receives_per_second`](crate::attributes::QueueSettings::receives_per_second).
+pub const RATE_SINCE: u32 = 6;
+
 const LINEAGES_SINCE: u32 = 6;
 
 const DECLARED_TRACE_SINCE: u32 = 3;

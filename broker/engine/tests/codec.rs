@@ -48,6 +48,7 @@ fn attributes() -> impl Strategy<Value = QueueAttributes> {
                 max_in_flight: numbers[6],
                 max_delayed: numbers[7],
                 max_messages,
+                receives_per_second: (numbers[0] > numbers[1]).then_some(numbers[7]),
                 paused: numbers[3] > numbers[4],
                 groups: closed
                     .then_some(numbers[2])

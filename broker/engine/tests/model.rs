@@ -95,6 +95,9 @@ fn each_fault_is_found() {
         Fault::HolesForgotten,
         Fault::HolesFreedAgain,
         Fault::TrashEndsEarly,
+        Fault::LeasesIgnored,
+        Fault::RateIgnored,
+        Fault::DelayCountsAsWaiting,
     ] {
         activate(Some(fault));
         let is_found = finds_a_fault();

@@ -34,6 +34,7 @@ mod forms_tests;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod memory;
 mod object;
 mod queue;
 mod resolve;
@@ -54,7 +55,7 @@ pub const FILES_MAX: usize = 10_000;
 ///
 /// Beyond it: the broker refuses the manifests.
 pub const OBJECT_VALUES_MAX: usize = 20_000;
-/// Problems after which the rest of a file is not checked.
+/// Problems after which the rest of a file is not checked, and further files report only their first.
 const PROBLEMS_MAX: usize = 1_000;
 
 /// Makes objects of what the files say, for a broker with this naming.
@@ -83,8 +84,12 @@ pub fn parse_at_start(texts: &Texts, naming: Naming) -> Result<Manifests, Manife
 /// As [`parse`], for reports that count the objects of valid files beside the problems of others.
 pub fn examine(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
     let mut manifests = Manifests { warnings: texts.skipped().to_vec(), ..Manifests::default() };
-    let mut problems =
-        Vec::from_iter(texts.files().iter().flat_map(|(file, text)| manifests.add(file, text)));
+    let mut problems = Vec::new();
+    for (file, text) in texts.files() {
+        // Each file keeps at least one, so that none is taken for valid.
+        let room = PROBLEMS_MAX.saturating_sub(problems.len()).max(1);
+        problems.extend(manifests.add(file, text).into_iter().take(room));
+    }
     // A reference to an object that could not be read would be reported as missing: first things first.
     if problems.is_empty() {
         problems = resolve::problems(&manifests.objects, &manifests.brokers, naming);

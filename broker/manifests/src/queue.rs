@@ -80,12 +80,14 @@ impl Queue {
                 allowed: "{} for all defaults".into(),
             }]);
         }
-        Self::read(json!({
+        let mut object = json!({
             "apiVersion": API_VERSION,
             "kind": Kind::Queue.name(),
             "metadata": { "namespace": namespace, "name": name },
-            "spec": spec,
-        }))
+        });
+        // The macro would copy it.
+        object["spec"] = spec;
+        Self::read(object)
     }
 
     /// The name by which clients call this queue.

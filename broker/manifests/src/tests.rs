@@ -124,7 +124,8 @@ fn attributes_arrive() {
         "  queueName: O_1.fifo\n  deletionPolicy: Delete\n  delaySeconds: 1\n  visibilityTimeoutSeconds: 2\n  \
          retentionSeconds: 600\n  rewindSeconds: 0\n  pollingWaitSeconds: 3\n  maxMessageBytes: 2048\n  \
          maxMessages: 2000000\n  maxInFlight: 5\n  maxDelayed: 6\n  paused: true\n  fifo:\n    deduplicationScope: MessageGroup\n    \
-         contentBasedDeduplication: true\n  deadLetter:\n    queueRef: {name: d}\n    maxTimeToLiveSeconds: 300\n  retryBackoff:\n    minSeconds: 30\n",
+         contentBasedDeduplication: true\n  deadLetter:\n    queueRef: {name: d}\n    maxTimeToLiveSeconds: 300\n  retryBackoff:\n    minSeconds: 30\n  \
+         receivesPerSecond: 7\n",
     );
     let others = queue("d", "  queueName: D.fifo\n  fifo: {}\n")
         + "---\n"
@@ -150,6 +151,7 @@ fn attributes_arrive() {
                 max_message_bytes: 2_048,
                 max_messages: 2_000_000,
                 max_in_flight: 5,
+                receives_per_second: Some(7),
                 groups: None,
                 max_delayed: 6,
                 paused: true

@@ -4,8 +4,10 @@ use std::collections::HashMap;
 
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{DeclareTopicsRequest, DeclaredSubscription, HttpTarget, Secret, Target};
+use cmq_engine::limits::LABELS_ALL_BYTES_MAX;
 use cmq_topics::{TopicError, check_declared_subscription, check_declared_topic};
 
+use super::memory::credentials_bytes;
 use super::object::Object;
 use super::queue::Queue;
 use super::resolve::{Index, index, name_clash};
@@ -35,6 +37,7 @@ pub(super) fn resolve(manifests: &Manifests, naming: Naming) -> Resolved {
         queues: index(&manifests.objects),
         secrets: &manifests.secrets,
         wire_names: HashMap::new(),
+        credentials_bytes: 0,
         resolved: Resolved::default(),
     };
     let (mut topic_names, mut subscription_names) = (HashMap::new(), HashMap::new());
@@ -55,6 +58,8 @@ struct Resolver<'a> {
     queues: Index<'a, Queue>,
     secrets: &'a Secrets,
     wire_names: HashMap<String, &'a Object<Topic>>,
+    /// What the Subscriptions so far have copied of Secrets.
+    credentials_bytes: usize,
     resolved: Resolved,
 }
 
@@ -83,6 +88,14 @@ impl<'a> Resolver<'a> {
                 (Target::Queue(self.queue_name(object, &["spec", "queueRef", "name"], queue, topic)?), false)
             }
         };
+        if let Target::Http(http) = &target {
+            self.credentials_bytes += credentials_bytes(http);
+            if self.credentials_bytes > LABELS_ALL_BYTES_MAX {
+                let problem = "a broker has no room for another copy of its Secrets".into();
+                let allowed = format!("at most {LABELS_ALL_BYTES_MAX} bytes of Secrets in all Subscriptions");
+                return Err(object.problem(&["spec", "http"], problem, allowed));
+            }
+        }
         let field = ["spec", "deadLetter", "queueRef", "name"];
         let dead_letter_queue =
             spec.dead_letter.as_ref().map(|rule| self.queue_name(object, &field, &rule.queue_ref, topic));

@@ -14,7 +14,7 @@ pub struct QueueFigures {
     pub name: Box<str>,
     /// What it holds.
     pub counts: Counts,
-    /// Seconds since the oldest message that is not finished was sent; 0 when there is none.
+    /// The longest wait of a message in seconds, from when it could be received; 0 when none is due.
     pub oldest_age_seconds: f64,
     /// What happened since the start of the process.
     pub totals: Totals,
@@ -27,7 +27,7 @@ pub struct QueuesFigures {
     pub count: usize,
     /// Those that have series of their own.
     pub shown: Vec<QueueFigures>,
-    /// The sum over all queues, with the age of the oldest message of any; totals count queues that are gone too.
+    /// The sum over all queues, with the longest wait of any; totals count queues that are gone too.
     pub all: QueueFigures,
 }
 
@@ -108,7 +108,7 @@ pub(super) fn families(figures: &QueuesFigures) -> Vec<MetricFamily> {
         ),
         gauge(
             "cmq_oldest_message_age_seconds",
-            "Approximate age of the oldest undeleted message of any queue.",
+            "Approximate longest wait of a message in any queue, from when it could be received.",
             all.oldest_age_seconds,
         ),
     ]);
@@ -133,7 +133,8 @@ fn of_each(queues: &[QueueFigures]) -> Vec<MetricFamily> {
         ),
         family(
             "cmq_queue_oldest_message_age_seconds",
-            "Approximate age of the oldest undeleted message of a queue; 0 if it has none.",
+            "Approximate longest wait of a message in a queue, from when it could be received. A delay or a retry \
+            backoff does not count. 0 if no message is due.",
             MetricType::GAUGE,
             ages.collect(),
         ),

@@ -7,6 +7,7 @@
 pub mod definition;
 pub mod grant;
 pub mod identity;
+pub mod memory;
 pub mod names;
 pub mod protection;
 pub mod queue;

@@ -21,6 +21,8 @@ pub const MAX_MESSAGE_BYTES: RangeInclusive<u32> = 1_024..=1_048_576;
 pub const MAX_MESSAGES: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
 /// Messages that are out under a lease at once.
 pub const MAX_IN_FLIGHT: RangeInclusive<u32> = 1..=120_000;
+/// Messages that consumers get from a queue in one second.
+pub const RECEIVES_PER_SECOND: RangeInclusive<u32> = 1..=1_000_000;
 /// Messages that are hidden by a delay at once. The default is the upper end, so that only memory limits them.
 pub const MAX_DELAYED: RangeInclusive<u32> = 1..=1_000_000_000;
 /// Receives after which a message moves to the dead-letter queue.
@@ -73,6 +75,10 @@ pub struct QueueSettings {
     /// SQS: the limit of `OverLimit`, no attribute.
     #[schemars(range(min = *MAX_IN_FLIGHT.start(), max = *MAX_IN_FLIGHT.end()))]
     pub max_in_flight: u32,
+    /// Largest number of messages that all consumers together get in one second. A tenth of it may go out at once. Beyond it, a receive
+    /// waits, or gets no message. Default: no limit. No counterpart in CMQ and SQS.
+    #[schemars(range(min = *RECEIVES_PER_SECOND.start(), max = *RECEIVES_PER_SECOND.end()))]
+    pub receives_per_second: Option<u32>,
     /// What holds for each message group of a standard queue. Not for a FIFO queue, which hands out each group in its
     /// order, nor with `rewindSeconds`. Default: no limits. No counterpart in CMQ and SQS.
     pub groups: Option<GroupLimits>,
@@ -98,6 +104,7 @@ impl Default for QueueSettings {
             max_message_bytes: 1_048_576,
             max_messages: 100_000_000,
             max_in_flight: 120_000,
+            receives_per_second: None,
             groups: None,
             max_delayed: *MAX_DELAYED.end(),
             paused: false,

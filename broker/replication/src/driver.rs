@@ -15,6 +15,7 @@ mod lineage;
 mod orders;
 mod pacing;
 mod pulses;
+mod rates;
 mod reads;
 mod receives;
 mod reports;
@@ -251,6 +252,7 @@ impl<T: Token> Driver<T> {
 
     fn try_turn(&mut self, inputs: impl IntoIterator<Item = Input<T>>) -> Result<(), Fatal> {
         self.keep_clock();
+        self.serve_throttled();
         for input in inputs {
             match input {
                 Input::Request(token, request) => self.request(token, request),

@@ -90,6 +90,8 @@ pub struct Standing {
     pub seat: Seat,
     /// Groups that have its vote.
     pub votes: u16,
+    /// Shards in which it votes now.
+    pub shard_votes: u16,
     /// Groups that it only follows.
     pub follows: u16,
     /// Shards whose bodies it stores.

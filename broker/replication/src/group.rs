@@ -10,6 +10,7 @@ mod dispositions;
 mod leadership;
 mod operations;
 mod propose;
+mod rates;
 mod ready;
 mod speculation;
 

@@ -22,6 +22,7 @@ use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Forwarder};
 use crate::requests::operations::Operations;
 use crate::requests::pending::ReplyTo;
 use crate::requests::receives::Receives;
+use crate::requests::throttle::Throttles;
 use crate::requests::waiters::Waiter;
 use crate::snapshot::Activity;
 use crate::trace::Tracing;
@@ -47,6 +48,7 @@ pub(crate) struct Shared<T> {
     pub(crate) bodies: BodyCache,
 
     pub(crate) receives: Receives<T>,
+    pub(crate) throttles: Throttles,
     pub(crate) forwarder: Forwarder<T>,
     pub(crate) operations: Operations<T>,
     pub(crate) barrier: ReadBarrier<T>,
@@ -81,6 +83,7 @@ impl<T: Token> Shared<T> {
             read_budget: ReadBudget::default(),
             bodies: BodyCache::new(config.body_bytes),
             receives: Receives::new(),
+            throttles: Throttles::default(),
             operations: Operations::new(config.node, forwarder.first()),
             forwarder,
             barrier: ReadBarrier::new(random.draw()),
@@ -107,6 +110,11 @@ impl<T: Token> Shared<T> {
     /// The same in microseconds, for the pace of entries and batches.
     pub(crate) fn now_us(&self) -> u64 {
         self.clock_us.max(1_000 * self.now_ms())
+    }
+
+    /// The clock that refills the throttles. It must run as fast as the timestamps that refill the buckets of the shards.
+    pub(crate) fn rate_clock_ms(&self) -> u64 {
+        if self.config.is_clock_manual { self.world.wall_ms } else { self.now_ms() }
     }
 
     /// Until when a request that arrives now may wait for other nodes.

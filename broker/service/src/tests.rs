@@ -2,6 +2,7 @@
 
 mod cluster {
     mod members;
+    mod memory;
     mod upgrade;
 }
 mod dispatch;

@@ -48,6 +48,8 @@ pub(crate) enum Failure {
     OtherCluster { dir: PathBuf, found: u128, wanted: u128 },
     #[error("{}: the broker cannot read the volume's cluster id, and --cluster-id asks for one: {error}", dir.display())]
     UnknownCluster { dir: PathBuf, error: ServiceError },
+    #[error("no shard was added, because --shards is too high: {0}")]
+    TooManyShards(ServiceError),
     #[error(transparent)]
     Node(NodeError),
     #[error(

@@ -26,7 +26,7 @@ use cmq_recovery::repair::{self, force};
 use cmq_replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use cmq_service::{Feed, QuotaFile, Service};
 use cmq_storage::Room;
-use cmq_storage::budget::MemoryBudget;
+use cmq_storage::budget::{MemoryBudget, default_total};
 use cmq_storage::disk::DiskStore;
 use cmq_topics::envelope::key::SigningKey;
 use futures_util::future::join_all;
@@ -120,6 +120,7 @@ impl Parts {
         };
         let console = Arc::new(
             Console::with_options(settings, options)
+                .with_memory(self.config.memory.unwrap_or_else(|| default_total("/".as_ref())))
                 .with_local_metrics_guard(self.config.guard_local_metrics),
         );
         let ports = [
@@ -175,7 +176,7 @@ impl Parts {
             Some((meeting, talking)) => {
                 self.tasks.push(talking);
                 self.members = Some(meeting.members.clone());
-                console.meet(meeting.members.clone(), config.cluster_id);
+                console.meet(meeting.members.clone(), options.clone());
                 before_waiting();
                 let _early = meeting
                     .lacks()
@@ -252,6 +253,7 @@ impl Parts {
         if let Some(wanted) = self.config.cluster_id {
             check_cluster(service, &self.config.data_dir, wanted).await?;
         }
+        check_memory(service, &self.config).await?;
         console.caught_up(self.ready.subscribe());
         // After that check, so that a volume which is refused stays as it is.
         finish_earlier_upgrades(service, &self.ready).await?;
@@ -515,6 +517,22 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
         Err(ServiceError::Stopping) => Err(Failure::NodeEnded),
         Err(error) => Err(Failure::UnknownCluster { dir: dir.to_owned(), error }),
     }
+}
+
+/// Refuses the `--shards` that the driver has not added to a broker that runs alone. What exists always starts.
+async fn check_memory(service: &Service, config: &Config) -> Result<(), Failure> {
+    // A node that cannot answer has a greater problem, which the next steps report.
+    let Ok(memory) = service.cluster().queue_memory().await else { return Ok(()) };
+    if config.is_alone() {
+        memory
+            .check_growth(config.shards)
+            .map_err(ServiceError::QueueMemoryFull)
+            .map_err(Failure::TooManyShards)?;
+    }
+    if let Err(shortfall) = memory.check() {
+        tracing::warn!(%shortfall, "takes no more queues, topics, subscriptions or shards");
+    }
+    Ok(())
 }
 
 /// What the metrics show of the node and its storage.

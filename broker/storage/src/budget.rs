@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cmq_model::memory::MEMORY_LIMIT_PARTS;
 use thiserror::Error;
 
 const MIB: u64 = 1024 * 1024;
@@ -92,7 +93,7 @@ pub fn default_total(root: &Path) -> u64 {
 
 /// What `--state-memory` is when nobody sets it: a quarter of the memory limit of this process's cgroup.
 pub fn default_state_bytes(root: &Path) -> u64 {
-    cmq_base::cgroup::memory_limit(root).map_or(STATE_BYTES_DEFAULT, |bytes| bytes / 4)
+    cmq_base::cgroup::memory_limit(root).map_or(STATE_BYTES_DEFAULT, |bytes| bytes / MEMORY_LIMIT_PARTS)
 }
 
 #[cfg(test)]

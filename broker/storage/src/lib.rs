@@ -33,7 +33,7 @@ mod space;
 mod tables;
 
 pub use files::write_whole;
-pub use space::Room;
+pub use space::{Room, free_bytes_once_open};
 
 pub use recent::ROW_BYTES;
 

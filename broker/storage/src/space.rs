@@ -12,8 +12,8 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::files::io_error;
 use super::options::{
-    BALLAST_BYTES, LAST_RESERVE_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, TEMPORARY_RESERVE_BYTES,
-    VOLUME_BYTES_MIN,
+    BALLAST_BYTES, LAST_RESERVE_BYTES, Place, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES,
+    TEMPORARY_RESERVE_BYTES, VOLUME_BYTES_MIN,
 };
 use super::{StoreError, Tree};
 use cap::Cap;
@@ -25,6 +25,20 @@ pub enum Room {
     AboveReserve,
     /// No: what is left is for receives, deletes and compactions, which win space back.
     BelowReserve,
+}
+
+/// The bytes that will be free when a store has opened in an empty directory, and has made its ballast.
+///
+/// # Errors
+/// The file system does not answer.
+pub fn free_bytes_once_open(dir: &Path, place: Place) -> Result<u64, StoreError> {
+    Ok(match place {
+        Place::Volume { cap } => {
+            let whole = Volume::of(dir)?;
+            cap.map_or(whole, |cap| Cap::new(cap).apply(whole, dir)).free.saturating_sub(BALLAST_BYTES)
+        }
+        Place::Temporary => Volume::of(dir)?.free,
+    })
 }
 
 /// A volume as the file system reports it, in bytes.

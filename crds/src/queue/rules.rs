@@ -35,6 +35,15 @@ pub(super) fn fifo_object_name() -> Rule {
     .field_path(".metadata.name")
 }
 
+/// Messages never leave their shard.
+pub(super) fn broker_shards_only_grow() -> Rule {
+    rule(
+        "!has(oldSelf.spec.broker) || !has(self.spec.broker) || self.spec.broker.shards >= oldSelf.spec.broker.shards",
+        "shards can only grow",
+    )
+    .field_path(".spec.broker.shards")
+}
+
 pub(super) fn fifo_queue_name() -> Rule {
     rule(
         "!has(self.queueName) || self.queueName.endsWith('.fifo') == has(self.fifo)",

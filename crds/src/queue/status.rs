@@ -45,8 +45,8 @@ pub struct QueueStatus {
     /// Messages that are ready to be received, rounded to two digits. Updated at most once a minute.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<i64>,
-    /// Age of the oldest message that is not deleted, rounded (`40s`, `7m`, `3h`, `2d`). Updated at most once a
-    /// minute. Left out while the queue is empty.
+    /// The longest wait of a message, from when it could be received, rounded (`40s`, `7m`, `3h`, `2d`). Updated at most once a
+    /// minute. Left out while no message is due.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     pub oldest: Option<String>,
@@ -102,6 +102,9 @@ pub struct EffectiveAttributes {
     pub max_messages: i64,
     /// `spec.maxInFlight` in force.
     pub max_in_flight: i32,
+    /// `spec.receivesPerSecond` in force; left out if there is no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receives_per_second: Option<i32>,
     /// `spec.maxDelayed` in force.
     pub max_delayed: i32,
     /// `spec.paused` in force.
@@ -124,6 +127,7 @@ impl EffectiveAttributes {
             max_message_bytes: settings.max_message_bytes.cast_signed(),
             max_messages: settings.max_messages.cast_signed(),
             max_in_flight: settings.max_in_flight.cast_signed(),
+            receives_per_second: settings.receives_per_second.map(u32::cast_signed),
             max_delayed: settings.max_delayed.cast_signed(),
             paused: settings.paused,
             dead_letter_queue,

@@ -318,6 +318,19 @@ spec: {shards: 2}
 # taken
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
+metadata: {name: shards-taken-back}
+spec: {shards: 64}
+status: {shards: 3}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: shards-taken-back}
+spec: {shards: 3}
+status: {shards: 3}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
 metadata: {name: growth-called-off}
 spec: {storage: {size: 20Gi}}
 ---

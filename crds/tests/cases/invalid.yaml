@@ -257,6 +257,18 @@ kind: Queue
 metadata: {name: in-flight-high}
 spec: {brokerRef: {name: other}, maxInFlight: 120001}
 ---
+# spec.receivesPerSecond: from 1 to 1000000
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: rate-low}
+spec: {brokerRef: {name: other}, receivesPerSecond: 0}
+---
+# spec.receivesPerSecond: from 1 to 1000000
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: rate-high}
+spec: {brokerRef: {name: other}, receivesPerSecond: 1000001}
+---
 # spec.maxDelayed: from 1 to 1000000000
 apiVersion: cmq.dev/v1alpha1
 kind: Queue

@@ -63,6 +63,7 @@ spec:
   maxMessageBytes: 1048576
   maxMessages: 1000000000
   maxInFlight: 120000
+  receivesPerSecond: 1000000
   maxDelayed: 1000000000
   deadLetter:
     queueRef:

@@ -14,7 +14,9 @@ use super::render::{self, Children, Model, model};
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{ClaimView, Growth};
-use super::{Error, backup, certificates, console, members, open, quorum, self_service, set, upgrade};
+use super::{
+    Error, backup, certificates, console, members, memory, open, quorum, self_service, set, upgrade,
+};
 use crate::apply::{self, ApplyError};
 use crate::consent::InForce;
 use crate::context::Context;
@@ -46,9 +48,13 @@ pub(super) async fn advance(
     model.cluster_domain = context.settings.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
-    let refusal = match model::check(&broker.spec) {
-        Ok(()) => take_over::claims(context, broker, &observed.claims, outcome).await?,
-        Err(refusal) => Some(refusal),
+    let served_pod = served.pod.as_ref();
+    let refusal = match model::check(&broker.spec)
+        .err()
+        .or_else(|| memory::refusal_of_limit(broker, observed, served_pod))
+    {
+        None => take_over::claims(context, broker, &observed.claims, outcome).await?,
+        refusal => refusal,
     };
     if let Some(refusal) = refusal {
         if decide::maintains_pods(broker, observed, refusal.reason) {
@@ -57,6 +63,7 @@ pub(super) async fn advance(
         outcome.refusal = Some(refusal);
         return Ok(());
     }
+    outcome.notes.extend(memory::refusal_of_shards(&broker.spec, observed, served_pod));
     check_credentials(context, broker, &model, outcome).await?;
     let mut stopped = model.spec.clone();
     stopped.stopped = true;

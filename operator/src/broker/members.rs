@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use cmq_admin::{DOES_NOT_FIT, Resources};
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
@@ -118,7 +119,7 @@ impl<'a> Seen<'a> {
             name: model.name,
             namespace: model.namespace,
             replicas: model.replicas(),
-            shards: u16::try_from(model.spec.shards).unwrap_or(1),
+            shards: super::memory::shards_to_order(model.spec, observed),
             replication_factor: u8::try_from(model.spec.effective_replication_factor()).unwrap_or(3),
             is_founded: model.cluster_id.is_some(),
             may_have_data: adopts
@@ -414,7 +415,10 @@ fn unsettled(seen: &Seen<'_>, cluster: &MembersAnswer) -> Step {
     if pods.is_empty() {
         return Step::Changing;
     }
-    Step::Wait(format!("messages are copied to pods, which need room for them: {}", pods.join(", ")))
+    Step::Wait(format!(
+        "messages are copied to pods. If these lack the room, raise spec.storage.size, or undo the change of the spec: {}",
+        pods.join(", ")
+    ))
 }
 
 /// Takes the next step. What a broker does not take now, the next look orders again.
@@ -472,6 +476,7 @@ async fn give(
         members: order.members.clone(),
         shards: order.shards,
         replication_factor: order.replication_factor,
+        newcomers: newcomers(order, &observed.said),
     };
     match context.connector.set_members(&pod, &request).await {
         Ok(answer) => {
@@ -496,11 +501,31 @@ async fn give(
             restart_pods(context, model, &pods).await?;
             Ok(Err(message))
         }
+        Err(CallError::Refused { code, message, .. }) if code == DOES_NOT_FIT => Ok(Err(format!(
+            "the pods stay as they are, because {message}. Member 1 is {}. Raise spec.storage.size or the memory limit, or undo \
+             the change of the spec",
+            names::pod(model.name, 0)
+        ))),
         Err(error) => {
             context.call_failed(&model.key(), &error);
             Ok(Err(error.to_string()))
         }
     }
+}
+
+/// What the pods that an order takes in have, for the broker to check. An order that replaces a lost volume is not checked: while it
+/// is in force, another member can stand in for one that is too small.
+fn newcomers(order: &Order, said: &BTreeMap<i32, MembersAnswer>) -> BTreeMap<String, Resources> {
+    let replaces = |seat: &MemberStatus| {
+        seat.wanted && order.members.iter().any(|new| new.slot == seat.slot && new.volume != seat.volume)
+    };
+    let checks =
+        |cluster: &MembersAnswer| cluster.resources.is_some() && !cluster.members.iter().any(replaces);
+    if !said.get(&order.pod).is_some_and(checks) {
+        return BTreeMap::new();
+    }
+    let empty = said.values().filter(|said| said.node == 0);
+    empty.filter_map(|said| Some((said.volume.clone(), said.resources?))).collect()
 }
 
 /// Deletes the claims of pods that have left. The volumes go when the pods have ended.

@@ -42,7 +42,7 @@ const HARMLESS: &[(&str, &str)] = &[
         "calls are refused, or served at another time or in another form",
         "stopped paused accountId region purgeWaitSeconds recreateWaitSeconds delaySeconds visibilityTimeoutSeconds retryBackoff/* \
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
-         http/maxConcurrency access/mayCreate storage/encrypted",
+         receivesPerSecond http/maxConcurrency access/mayCreate storage/encrypted",
     ),
     ("the Secret gets its default name, and programs that run keep their credentials", "bindingSecretName"),
     ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),

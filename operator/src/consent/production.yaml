@@ -92,6 +92,7 @@ Queue:
     maxMessageBytes: 65536
     maxMessages: 1000000
     maxInFlight: 100
+    receivesPerSecond: 100
     maxDelayed: 100
     trace: true
     paused: true

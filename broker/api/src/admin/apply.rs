@@ -5,12 +5,13 @@ use std::path::Path;
 use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
 use cmq_declarations::apply::{ApplyMode, Prune};
 use cmq_manifests::{FILES_MAX, ManifestError, Manifests, Texts};
-use cmq_service::Service;
 use hyper::StatusCode;
 
 use super::frame::Need::Change;
 use super::frame::{ApiError, Call, Route};
 
+/// Characters of a file's name that are kept. Each object and each problem has a copy of it.
+const NAME_CHARS_MAX: usize = 256;
 const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss", "acceptOnly"}"#;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -25,7 +26,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     let service = call.service()?.clone();
-    let mut request: ApplyRequest = call.json(FORM)?;
+    let request: ApplyRequest = call.json(FORM)?;
     if !(1..=FILES_MAX).contains(&request.files.len()) {
         return Err(ApiError::body(
             format!("there are {} files", request.files.len()),
@@ -42,40 +43,43 @@ async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
         ApplyRequest { accept_loss: true, .. } => ApplyMode::AcceptLoss,
         _ => ApplyMode::Lossless,
     };
-    let (is_dry_run, accept_only) = (request.dry_run, request.accept_only.take());
-    let lock = call.console.begin_declaring()?;
+    let declaring = call.console.begin_declaring()?;
     service.cluster().catch_up().await?;
-    // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
-    let work = tokio::spawn(async move {
-        let (_lock, reader) = (lock, service.clone());
-        let (warnings, wanted) = tokio::task::spawn_blocking(move || {
-            read(&request, &reader).map(|manifests| {
-                let warnings = Vec::from_iter(manifests.warnings().iter().map(ToString::to_string));
-                (warnings, manifests.into_wanted(if request.prune { Prune::All } else { Prune::Nothing }))
-            })
-        })
-        .await??;
-        let mut report = service.declarations().apply(&wanted, mode, accept_only.as_deref()).await?;
-        if !(report.applied || is_dry_run) || report.objects.iter().any(|object| object.problem.is_some()) {
+    let work = async move {
+        let manifests = read(&call, &request)?;
+        let warnings = Vec::from_iter(manifests.warnings().iter().map(ToString::to_string));
+        let wanted = manifests.into_wanted(if request.prune { Prune::All } else { Prune::Nothing });
+        let mut report = service.declarations().apply(&wanted, mode, request.accept_only.as_deref()).await?;
+        if !(report.applied || request.dry_run)
+            || report.objects.iter().any(|object| object.problem.is_some())
+        {
             service.note_refusal();
         }
         report.warnings.extend(warnings);
         Ok(report)
-    });
-    work.await?
+    };
+    declaring.run(work).await
 }
 
 /// What the files declare.
-fn read(request: &ApplyRequest, service: &Service) -> Result<Manifests, ManifestError> {
-    let text = |file: &ManifestFile| Texts::from_reader(Path::new(&file.name), file.text.as_bytes());
+fn read(call: &Call, request: &ApplyRequest) -> Result<Manifests, ApiError> {
+    let text = |file: &ManifestFile| {
+        Texts::from_reader(Path::new(&format!("{:.NAME_CHARS_MAX$}", file.name)), file.text.as_bytes())
+    };
     let texts: Texts = request.files.iter().map(text).collect::<Result<_, _>>()?;
+    // The body, the request and the texts each have all files.
+    let bytes = 3 * call.body.len() + texts.memory_bytes(call.charge.bytes_max());
+    call.charge.cover(bytes)?;
     // An empty file may be the output of a program that failed.
     if request.prune
         && let Some(error) = texts.empty_error(Path::new(""))
     {
-        return Err(error);
+        return Err(error.into());
     }
-    let manifests = cmq_manifests::parse(&texts, service.queues().naming())?.with_names_of(service);
+    let service = call.service()?;
+    let manifests = cmq_manifests::parse(&texts, service.queues().naming())?;
+    call.charge.cover(bytes + manifests.credentials_memory_bytes())?;
+    let manifests = manifests.with_names_of(service);
     manifests.check_against(&service.queues().all())?;
     Ok(manifests)
 }

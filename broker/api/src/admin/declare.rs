@@ -16,7 +16,7 @@ use cmq_service::Service;
 use serde_json::value::RawValue;
 
 use super::frame::Need::Operate;
-use super::frame::{ApiError, Call, Route, shortened_to};
+use super::frame::{ApiError, Call, Route, object_of, shortened_to};
 use super::queues::manage::Spec;
 use answer::TOLD_CHARS_MAX;
 
@@ -54,21 +54,15 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
-    let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
+    let (service, declaring) = (call.service()?.clone(), call.console.begin_declaring()?);
     // On a stale replica, a queue that exists may seem to be gone.
     service.cluster().catch_up().await?;
-    // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
-    let work = tokio::spawn(async move {
-        let (_lock, present, naming) = (lock, service.queues().all(), service.queues().naming());
-        // Thousands of objects take a while, in which a worker would serve no client.
-        let reading = tokio::task::spawn_blocking(move || {
-            let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref), naming);
-            drop(call);
-            declaration
-        });
-        Ok(reading.await??.carry_out(&service).await)
-    });
-    work.await?
+    let work = async move {
+        let (present, naming) = (service.queues().all(), service.queues().naming());
+        let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref), naming)?;
+        Ok(declaration.carry_out(call.service()?).await)
+    };
+    declaring.run(work).await
 }
 
 /// What is declared, and what is not any more.
@@ -91,12 +85,7 @@ impl Declaration {
         present: impl IntoIterator<Item = &'a QueueEntry>,
         naming: Naming,
     ) -> Result<Self, ApiError> {
-        // A list would be taken for the fields in their order.
-        if body.trim_ascii_start().first() != Some(&b'{') {
-            return Err(ApiError::body("the body is not a JSON object", FORM));
-        }
-        let body: DeclareRequest<&RawValue> = serde_json::from_slice(body)
-            .map_err(|error| ApiError::body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
+        let body: DeclareRequest<&RawValue> = object_of(body, FORM)?;
         for (list, count) in [("queues", body.queues.len()), ("withdraw", body.withdraw.len())] {
             if count > OBJECTS_MAX {
                 let allowed = format!("at most {OBJECTS_MAX} objects in each list");

@@ -19,11 +19,8 @@ pub(super) fn routes() -> Vec<Route> {
 async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiError> {
     let request: GrantsRequest =
         call.json(r#"{"kind", "namespace", "name", "grants", "publishers", "subscribers"}"#)?;
-    let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
     // The command repeats the settings of its queue, so no declaration may come between, even if the caller leaves.
-    let work = tokio::spawn(async move {
-        let _lock = lock;
-        service.declarations().replace_grants(&request).await
-    });
-    Ok(HandoverResponse { changed: work.await?? })
+    let declaring = call.console.begin_declaring()?;
+    let work = async move { Ok(call.service()?.declarations().replace_grants(&request).await?) };
+    Ok(HandoverResponse { changed: declaring.run(work).await? })
 }

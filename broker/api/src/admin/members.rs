@@ -1,22 +1,24 @@
 //! The calls that order and show the brokers of a cluster. They are answered before there is one: somebody has to begin it.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
-use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
-use cmq_cluster::members::Membership;
+use cmq_admin::{Backfill, DOES_NOT_FIT, MemberStatus, MembersAnswer, MembersRequest, Resources};
+use cmq_cluster::members::{Membership, Misfit};
 use cmq_engine::catalogue::{MEMBERS_MAX, Member, REPLICATION_FACTORS, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_peers::{Members, PeerAddress};
 use cmq_replication::GroupId;
 use cmq_replication::figures::Standing;
-use cmq_service::Service;
 use hyper::StatusCode;
+use tokio::task::spawn_blocking;
 
 use super::frame::Need::{Operate, Read};
-use super::frame::{ApiError, Call, Object, Own, Route, object_of};
+use super::frame::{ApiError, Call, Object, Own, Parameter, Route, Values, object_of};
 
 /// What is allowed as a body.
-const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional, \"replicationFactor\": 3 or 5, optional}";
+const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional, \"replicationFactor\": 3 or 5, optional, \"newcomers\": {volume: {\"freeBytes\", \"stateMemoryBytes\"}}, optional}";
+const DRY_RUN: Parameter =
+    Parameter::new("dryRun", Values::Flag, "Only check the room and the memory, and list the `backfills`.");
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -24,12 +26,16 @@ pub(super) fn routes() -> Vec<Route> {
             "Get the membership. A broker with `--join` responds before it belongs to a cluster. \
              Without a quorum the call takes three seconds, and lists no members.",
         ),
-        Route::new("PUT /members", "setMembers", Operate, set).body::<MembersRequest>().about(
-            "Change the membership, in the background. A member that is left out leaves the cluster. \
+        Route::new("PUT /members", "setMembers", Operate, set)
+            .query(&[DRY_RUN])
+            .body::<MembersRequest>()
+            .about(
+                "Change the membership, in the background. A member that is left out leaves the cluster. \
              The change is complete when `settled` is true. While `degraded` is true, stop no other \
-             member. The call that creates a cluster ignores `shards` and `replicationFactor`, and \
-             uses `--shards` and a factor of 3.",
-        ),
+             member. It is refused with `does_not_fit` if a member lacks the room for the messages \
+             that it would copy, or a newcomer the memory. The call that creates a cluster ignores \
+             `shards` and `replicationFactor`, and uses `--shards` and a factor of 3.",
+            ),
     ]
 }
 
@@ -38,13 +44,7 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     let invalid = |message: String| ApiError::body(message, FORM);
     let request: MembersRequest<Object<cmq_admin::Member>> = object_of(body, FORM)?;
     let member = |Object(member): Object<cmq_admin::Member>| {
-        let volume = cmq_admin::long_id(&member.volume);
-        let volume = volume.ok_or_else(|| {
-            invalid(format!(
-                "{:?} is not a volume id: that broker's log and its GET /api/v1/members show it",
-                member.volume
-            ))
-        })?;
+        let volume = volume_id(&member.volume)?;
         if !(1..=MEMBERS_MAX).contains(&usize::from(member.slot)) {
             return Err(invalid(format!("there cannot be a slot {}", member.slot)));
         }
@@ -72,63 +72,102 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     {
         return Err(invalid(format!("slot {} has the same volume or address as another", twice.slot)));
     }
-    Ok(MembersRequest { members, shards: request.shards, replication_factor: request.replication_factor })
+    let MembersRequest { shards, replication_factor, newcomers, .. } = request;
+    Ok(MembersRequest { members, shards, replication_factor, newcomers })
+}
+
+fn volume_id(text: &str) -> Result<u128, ApiError> {
+    let problem =
+        || format!("{text:?} is not a volume id: that broker's log and its GET /api/v1/members show it");
+    cmq_admin::long_id(text).ok_or_else(|| ApiError::body(problem(), FORM))
 }
 
 async fn get(call: Call) -> Result<MembersAnswer, ApiError> {
-    answer(call.console.members(), call.service().ok(), None).await
+    answer(&call, Vec::new()).await
 }
 
 async fn set(call: Call) -> Result<MembersAnswer, ApiError> {
-    answer(call.console.members(), call.service().ok(), Some(read(&call.body)?)).await
+    let MembersRequest { members, shards, replication_factor, newcomers } = read(&call.body)?;
+    let newcomers = newcomers.iter().map(|(volume, resources)| Ok((volume_id(volume)?, *resources)));
+    let newcomers = newcomers.collect::<Result<BTreeMap<_, _>, ApiError>>()?;
+    let (own, is_dry_run) = (own(&call)?, call.query.flag(DRY_RUN.name));
+    let mut backfills = Vec::new();
+    match (call.service(), own.members.identity()) {
+        (Ok(service), _) => {
+            backfills = service.cluster().fit(&members, replication_factor, shards, &newcomers).await?;
+            if !is_dry_run {
+                service.cluster().order(members, replication_factor, shards).await?;
+            }
+        }
+        (Err(_), Some(_)) => return Err(ApiError::starting()),
+        (Err(_), None) if is_dry_run => {}
+        (Err(_), None) => found(&own.members, own.options.cluster_id, &members)?,
+    }
+    answer(&call, backfills).await
 }
 
-/// Carries out an order, if there is one, and says how things are.
-async fn answer(
-    own: Option<&Own>,
-    service: Option<&Service>,
-    order: Option<MembersRequest<Member>>,
-) -> Result<MembersAnswer, ApiError> {
-    let Some(Own { members: own, wanted }) = own else {
-        let message = "this broker runs alone: to grow it, start it with --join, and run `cmq members add`";
-        let alone = || ApiError::new(StatusCode::CONFLICT, "runs_alone", message);
-        // Whether there are others is known before it serves.
-        return Err(service.map_or_else(ApiError::starting, |_| alone()));
-    };
-    let identity = own.identity();
-    if let Some(order) = order {
-        match (service, &identity) {
-            (Some(service), _) => {
-                service.cluster().order(order.members, order.replication_factor, order.shards).await?
-            }
-            (None, Some(_)) => return Err(ApiError::starting()),
-            (None, None) => found(own, *wanted, &order.members)?,
+impl From<Misfit> for ApiError {
+    fn from(misfit: Misfit) -> Self {
+        match misfit {
+            Misfit::Service(error) => error.into(),
+            misfit => Self::new(StatusCode::CONFLICT, DOES_NOT_FIT, misfit.to_string()),
         }
     }
-    let Membership { members, is_settled, is_degraded, replication_factor } = match service {
+}
+
+fn own(call: &Call) -> Result<&Own, ApiError> {
+    call.console.members().ok_or_else(|| {
+        let message = "this broker runs alone: to grow it, start it with --join, and run `cmq members add`";
+        // Whether there are others is known before it serves.
+        match call.service() {
+            Ok(_) => ApiError::new(StatusCode::CONFLICT, "runs_alone", message),
+            Err(_) => ApiError::starting(),
+        }
+    })
+}
+
+/// None: the file system does not answer.
+async fn resources(call: &Call, Own { options, .. }: &Own) -> Option<Resources> {
+    let free_bytes = match call.console.opened() {
+        Ok(opened) => (opened.volume)().free_bytes,
+        Err(_) => {
+            let options = options.clone();
+            spawn_blocking(move || options.free_bytes()).await.ok()?.ok()?
+        }
+    };
+    Some(Resources { free_bytes, state_memory_bytes: options.state_bytes })
+}
+
+/// How things are.
+async fn answer(call: &Call, backfills: Vec<Backfill>) -> Result<MembersAnswer, ApiError> {
+    let (own, service) = (own(call)?, call.service().ok());
+    let (resources, own) = (resources(call, own).await, &own.members);
+    let Membership { members, is_settled, is_degraded, replication_factor, queue_memory } = match service {
         // Without a majority, it still says who it is.
         Some(service) => service.cluster().members().await.unwrap_or_default(),
         None => Default::default(),
     };
-    let status = |Standing { seat, votes, follows, holds, fills, is_reachable, leads }| MemberStatus {
-        slot: seat.member.slot,
-        volume: format!("{:032x}", seat.member.volume),
-        address: seat.member.address.to_string(),
-        zone: seat.member.zone.to_string(),
-        node: seat.node(),
-        wanted: seat.is_wanted,
-        votes,
-        follows,
-        holds,
-        fills,
-        reachable: is_reachable,
-        leads_catalogue: leads.contains(&GroupId::CATALOGUE),
-        leads_shards: leads
-            .iter()
-            .filter(|group| **group != GroupId::CATALOGUE)
-            .map(|shard| shard.0)
-            .collect(),
-    };
+    let status =
+        |Standing { seat, votes, shard_votes, follows, holds, fills, is_reachable, leads }| MemberStatus {
+            slot: seat.member.slot,
+            volume: format!("{:032x}", seat.member.volume),
+            address: seat.member.address.to_string(),
+            zone: seat.member.zone.to_string(),
+            node: seat.node(),
+            wanted: seat.is_wanted,
+            votes,
+            shard_votes: Some(shard_votes),
+            follows,
+            holds,
+            fills,
+            reachable: is_reachable,
+            leads_catalogue: leads.contains(&GroupId::CATALOGUE),
+            leads_shards: leads
+                .iter()
+                .filter(|group| **group != GroupId::CATALOGUE)
+                .map(|shard| shard.0)
+                .collect(),
+        };
     let answer = MembersAnswer {
         volume: format!("{:032x}", own.volume()),
         node: own.identity().map_or(0, |identity| identity.node),
@@ -140,6 +179,9 @@ async fn answer(
         replication_factor,
         shards: service.map_or(0, |service| service.cluster().shards()),
         members: members.into_iter().map(status).collect(),
+        resources,
+        queue_memory,
+        backfills,
     };
     Ok(answer)
 }

@@ -12,7 +12,12 @@ use super::frame::{ApiError, Call, Need, PREFIX, Parameter, Respond, Route, Valu
 const REPORTED_SETTINGS: [&str; 4] = ["QueueAttributes", "RetryBackoff", "GroupLimits", "ScheduleStatus"];
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::new("GET /openapi.json", "getOpenApi", Read, serve).for_teams().about("Get this document.")]
+    vec![
+        Route::new("GET /openapi.json", "getOpenApi", Read, serve)
+            .for_teams()
+            .computes()
+            .about("Get this document."),
+    ]
 }
 
 async fn serve(call: Call) -> Result<Value, ApiError> {

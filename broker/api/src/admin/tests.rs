@@ -2,6 +2,7 @@
 
 mod access;
 mod apply;
+mod budget;
 mod copies;
 mod large_bodies;
 mod lists;

@@ -5,11 +5,11 @@ pub(super) mod sample;
 
 use std::sync::Arc;
 
-use cmq_admin::MessageList;
 use cmq_admin::topics::{
     ListedTopic, SubscriptionList, SubscriptionStatus, TopicDetails, TopicPage, TopicRow,
 };
 use cmq_admin::triage::{FilterResults, FilterTest};
+use cmq_admin::{MessageList, QUEUES_PAGE_MAX};
 use cmq_cluster::types::Class;
 use cmq_cluster::view;
 use cmq_topics::{Subscription, SubscriptionKey, Topic, TopicError};
@@ -36,6 +36,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::new("GET /topics/{topic}", "getTopic", Read, get).for_teams().about("Describe a topic."),
         Route::new("POST /topics/{topic}/test", "testFilters", Read, test_filters)
             .for_teams()
+            .computes()
             .large_body::<FilterTest>()
             .about("Explain which subscriptions would get a message. It is not published."),
         Route::new("GET /subscriptions", "listAllSubscriptions", Read, all_subscriptions)
@@ -105,12 +106,15 @@ async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<Subscript
         let is_wanted = |status: &SubscriptionStatus| {
             (!parked || status.parked > 0) && (!suspended || status.suspended_since_ms.is_some())
         };
-        let statuses = service.topics().subscription_statuses(&all).await?;
-        all = all
-            .into_iter()
-            .zip(statuses)
-            .filter_map(|(one, status)| is_wanted(&status).then_some(one))
-            .collect();
+        let mut wanted = Vec::new();
+        // A status has a copy of its filter, so only a page of them exists at a time.
+        for part in all.chunks(QUEUES_PAGE_MAX) {
+            let statuses = service.topics().subscription_statuses(part).await?;
+            wanted.extend(
+                part.iter().zip(statuses).filter(|(_, status)| is_wanted(status)).map(|(one, _)| one.clone()),
+            );
+        }
+        all = wanted;
     }
     // A space sorts before every character of a name, so the keys are in the order of the list.
     let (found, cursor) = page(all, &call.query, |one| format!("{} {}", one.topic_name, one.name))?;
@@ -132,13 +136,8 @@ async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
         call.json(r#"{"message": {"body": {"text": …}, "attributes", "tags", "routingKey"}, "filter"}"#)?;
     let message = content::sample(message).map_err(invalid)?;
     let topic = call.service()?.topics().topic(call.path("topic")).await?;
-    // The call moves along, so that its body counts against the port's memory until the work is done.
-    tokio::task::spawn_blocking(move || {
-        Ok(FilterResults {
-            results: call.service()?.topics().test_filters(&topic, &message, filter.as_ref())?,
-        })
-    })
-    .await?
+    let results = call.service()?.topics().test_filters(&topic, &message, filter.as_ref()).await?;
+    Ok(FilterResults { results })
 }
 
 pub(super) async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {

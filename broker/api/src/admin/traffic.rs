@@ -3,6 +3,7 @@
 pub(super) mod content;
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,7 +22,7 @@ use schemars::SchemaGenerator;
 use serde_json::Value;
 
 use super::frame::Need::Change;
-use super::frame::{ApiError, Call, Reply, Respond, Route, encode, json};
+use super::frame::{ApiError, Call, Charge, Reply, Respond, Route, encode, json};
 
 const BATCH: RangeInclusive<usize> = 1..=BATCH_MESSAGES_MAX;
 const WAIT_SECONDS: RangeInclusive<u32> = 0..=20;
@@ -114,8 +115,8 @@ fn steps(messages: Vec<Outgoing>) -> Vec<Vec<Outgoing>> {
 pub(super) struct Received(Bytes);
 
 impl Respond for Received {
-    fn into_reply(self) -> Reply {
-        Reply::Metered(json(StatusCode::OK, self.0).map(Into::into))
+    async fn into_reply(self, _: Arc<Charge>) -> Result<Reply, ApiError> {
+        Ok(Reply::Metered(json(StatusCode::OK, self.0).map(Into::into)))
     }
 
     fn content(schemas: &mut SchemaGenerator) -> Value {

@@ -17,6 +17,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::new("POST /trash/{entry}/undo", "undo", Change, undo)
             .role(Role::Operate)
             .for_teams()
+            .computes()
             .optional_body::<UndoRequest>()
             .about(
                 "Undo a purge or deletion. A deleted queue exists again if its name is free. Otherwise \
@@ -42,7 +43,7 @@ async fn list(call: Call) -> Result<Trash, ApiError> {
 async fn undo(call: Call) -> Result<Undone, ApiError> {
     let UndoRequest { new_name } = call.json_or_default(r#"nothing, or {"newName": name of the queue}"#)?;
     if let Some(name) = new_name.clone() {
-        tokio::task::spawn_blocking(move || read_spec(name, Spec::new())).await??;
+        read_spec(name, Spec::new())?;
     }
     Ok(call.service()?.triage().undo(entry(&call)?, new_name.as_deref()).await?)
 }

@@ -56,8 +56,12 @@ struct Site {
 impl Site {
     /// Names are shared until a test sets the naming.
     async fn start() -> Self {
+        Self::with_state_memory(STATE_BYTES).await
+    }
+
+    async fn with_state_memory(state_bytes: usize) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let config = Config { state_bytes: STATE_BYTES, ..Config::standalone(1, (1, [7; 32])) };
+        let config = Config { state_bytes, ..Config::standalone(1, (1, [7; 32])) };
         let node = TestNode::start_as(
             &dir.path().join("data"),
             config,
@@ -78,17 +82,20 @@ impl Site {
 
     /// As [`Site::of_one_base`]. The objects of the team `old` predate the switch, and have short stored names.
     async fn switched(old: Option<&str>, rights: &str) -> Self {
-        let site = Self::start().await;
+        Self::start().await.switch(old, rights).await
+    }
+
+    async fn switch(self, old: Option<&str>, rights: &str) -> Self {
         if let Some(team) = old {
-            site.declare_base(team, rights).await;
+            self.declare_base(team, rights).await;
         }
-        site.service.queues().set_naming(Naming::PerNamespace);
+        self.service.queues().set_naming(Naming::PerNamespace);
         for team in ["prod", "staging"] {
-            let made = site.declare_base(team, rights).await;
+            let made = self.declare_base(team, rights).await;
             let stored = if old == Some(team) { "jobs".into() } else { format!("{team}__jobs") };
             assert_eq!(made["done"]["endpoint"], stored, "{made}");
         }
-        site
+        self
     }
 
     async fn declare_base(&self, team: &str, rights: &str) -> Value {

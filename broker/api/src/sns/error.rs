@@ -137,8 +137,10 @@ impl From<TopicError> for Error {
             T::Filter(error) => error.into(),
             T::TopicMissing(_) => Self::new(Code::NotFound, "Topic does not exist"),
             T::SubscriptionMissing => Self::new(Code::NotFound, "Subscription does not exist"),
-            T::TooManyTopics => Self::new(Code::TopicLimitExceeded, error),
-            T::TooManySubscriptions => Self::new(Code::SubscriptionLimitExceeded, error),
+            T::TooManyTopics | T::NoMemoryForTopic(_) => Self::new(Code::TopicLimitExceeded, error),
+            T::TooManySubscriptions | T::NoMemoryForSubscription(_) => {
+                Self::new(Code::SubscriptionLimitExceeded, error)
+            }
             T::Endpoint(_) => Self::invalid(format_args!("Endpoint Reason: {error}")),
             T::TokenInvalid => Self::invalid(format_args!("Token Reason: {error}")),
             T::MessageTooLarge { .. } => Self::invalid(format_args!("Message too long: {error}")),

@@ -6,6 +6,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use super::{Error, Parameters};
 
 const PAGE_ITEMS: usize = 100;
+/// Far more than the names in a token take. A longer one is not parsed, because its list could take many times its size.
+const TOKEN_BYTES_MAX: usize = 4 << 10;
 
 /// The page that the parameter `NextToken` asks for, and the token of the next one. `items` must be sorted by `key`.
 pub(super) fn select<'a, T>(
@@ -24,6 +26,7 @@ pub(super) fn select<'a, T>(
 }
 
 fn decode(token: &str) -> Option<Vec<String>> {
+    (token.len() <= TOKEN_BYTES_MAX).then_some(())?;
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token).ok()?).ok()
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cmq_engine::limits::LABELS_BYTES_MAX;
+use cmq_topics::TopicError;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -59,8 +61,14 @@ impl Parameters {
     }
 
     pub(super) fn attributes(&mut self) -> Result<Attributes, Error> {
-        let pair = |mut entry: Self| Ok((entry.required("key")?, entry.take("value").unwrap_or_default()));
+        let pair = |mut entry: Self| Ok((entry.required("key")?, entry.attribute_value("value")?));
         self.entries("Attributes").into_iter().map(pair).collect()
+    }
+
+    /// The value of an attribute. One that is too long to be stored is refused here, because its tree of JSON could take 90 times as much.
+    pub(super) fn attribute_value(&mut self, name: &str) -> Result<String, Error> {
+        let value = self.take(name).unwrap_or_default();
+        if value.len() > LABELS_BYTES_MAX { Err(TopicError::TextsTooLong.into()) } else { Ok(value) }
     }
 
     fn numbered(mut self, name: &str) -> Vec<Self> {

@@ -1,6 +1,8 @@
 //! The attribute `Policy` of a topic. It is stored for tools that read it back, and never enforced.
 
 use cmq_engine::catalogue::Labels;
+use cmq_engine::limits::LABELS_BYTES_MAX;
+use cmq_topics::TopicError;
 use serde_json::{Map, Value, json};
 
 use super::labels::ATTRIBUTES;
@@ -41,6 +43,9 @@ pub(super) async fn add(context: &Context, mut parameters: Parameters) -> Result
     let (accounts, actions) = (parameters.strings("AWSAccountId"), parameters.strings("ActionName"));
     if !actions.iter().all(|action| action == "Receive" || super::ACTIONS.contains(&action.as_str())) {
         return Err(Error::invalid("Policy statement action out of service scope!"));
+    }
+    if label.len() + accounts.iter().chain(&actions).map(String::len).sum::<usize>() > LABELS_BYTES_MAX {
+        return Err(TopicError::TextsTooLong.into());
     }
     let statement = json!({
         "Sid": label,

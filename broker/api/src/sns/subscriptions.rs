@@ -196,7 +196,7 @@ pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters
 
 pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (arn, name) = (parameters.subscription()?, parameters.required("AttributeName")?);
-    let value = parameters.take("AttributeValue").unwrap_or_default();
+    let value = parameters.attribute_value("AttributeValue")?;
     let update = context.service.topics().update_subscription(&arn.topic, arn.key(), |settings, labels| {
         attributes::Editor { topic: &arn.topic, settings, labels }.set(&name, &value)
     });

@@ -1,6 +1,6 @@
 //! The tags of a topic.
 
-use cmq_admin::access::{GRANTS_TAG, Grant};
+use cmq_admin::access::GRANTS_TAG;
 use cmq_engine::catalogue::Labels;
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ pub(super) fn read(parameters: &mut Parameters) -> Result<Labels, Error> {
     for mut tag in parameters.list("Tags") {
         let (key, value) = (tag.required("Key")?, tag.take("Value").unwrap_or_default());
         if key == GRANTS_TAG {
-            Grant::parse_tag(&value)
+            crate::tags::check_grants(&value)
                 .map_err(|problem| Error::invalid(format_args!("Tags Reason: {problem}")))?;
         } else if key.chars().count() > KEY_CHARS_MAX || value.chars().count() > VALUE_CHARS_MAX {
             return Err(Error::invalid(format_args!(

@@ -232,3 +232,26 @@ async fn a_missing_topic_goes_before_a_bad_endpoint_and_a_device_is_no_topic() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn an_attribute_that_is_too_long_to_store_is_not_parsed() {
+    let (broker, subscription) = subscribed().await;
+    let malformed = "x".repeat(cmq_engine::limits::LABELS_BYTES_MAX + 1);
+    for form in [
+        set("Subscription", &subscription, "FilterPolicy", &malformed),
+        set("Topic", TOPIC, "Policy", &malformed),
+        format!("CreateTopic&Name=u&Attributes.entry.1.key=Policy&Attributes.entry.1.value={malformed}"),
+        format!("AddPermission&{TOPIC}&Label={malformed}"),
+    ] {
+        assert_refused(&broker, &form, "texts are too long").await;
+    }
+    let key = cmq_admin::access::GRANTS_TAG;
+    let tagged = format!("CreateTopic&Name=u&Tags.member.1.Key={key}&Tags.member.1.Value={malformed}");
+    assert_refused(&broker, &tagged, "may have 49152 bytes").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_form_that_is_parsed_as_long_work_is_served() {
+    let (broker, _) = subscribed().await;
+    call(&broker, &format!("Publish&{TOPIC}{}Message=m", "&".repeat(2 << 20))).await.unwrap();
+}

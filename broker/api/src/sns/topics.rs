@@ -108,7 +108,7 @@ pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters
 
 pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, name) = (parameters.topic("TopicArn")?, parameters.required("AttributeName")?);
-    let value = parameters.take("AttributeValue").unwrap_or_default();
+    let value = parameters.attribute_value("AttributeValue")?;
     let given = Attributes::from([(name.clone(), value.clone())]);
     let set = |settings: &mut _, labels: &mut Labels| {
         check_claims(&context.service, &given, |name| ATTRIBUTES.get(labels, name))?;

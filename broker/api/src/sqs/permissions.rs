@@ -69,6 +69,7 @@ impl AddPermission {
         if statements(&present).iter().any(|statement| statement["Sid"] == label) {
             return Err(Error::invalid(label, "Label", "Already exists."));
         }
+        check_size(accounts.iter().map(String::len).sum())?;
         let statement = json!({
             "Sid": label,
             "Effect": "Allow",
@@ -77,10 +78,7 @@ impl AddPermission {
             "Resource": arn,
         });
         let statement = statement.to_string();
-        if present.len() + statement.len() > VALUE_BYTES_MAX {
-            let text = format!("The policy would have more than {VALUE_BYTES_MAX} bytes.");
-            return Err(Error::new(Kind::OverLimit, text));
-        }
+        check_size(present.len() + statement.len())?;
         // By itself, so that two who add something at once do not undo each other's change.
         change(context, &queue, (format!("{PREFIX}{label}").into(), Some(statement.into()))).await
     }
@@ -137,6 +135,14 @@ fn statements(policy: &str) -> Vec<Value> {
         Value::Null => Vec::new(),
         one => vec![one.clone()],
     }
+}
+
+fn check_size(policy_bytes: usize) -> Result<(), Error> {
+    if policy_bytes > VALUE_BYTES_MAX {
+        let text = format!("The policy would have more than {VALUE_BYTES_MAX} bytes.");
+        return Err(Error::new(Kind::OverLimit, text));
+    }
+    Ok(())
 }
 
 async fn change(context: &Context<'_>, queue: &QueueEntry, label: LabelChange) -> Result<(), Error> {

@@ -1,14 +1,18 @@
 //! Matches the keys of a policy together: those below one array must find their values in the same element.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use serde_json::Value;
-
+use super::document::{Document, Kind, NodeId};
 use super::{Condition, Field, Node};
 
 /// A set of the requirements of one branch, by position.
 type Set = u16;
+
+/// What it costs to sort a hit and to find its element, in comparisons of scalars.
+const STEPS_PER_HIT: usize = 4;
 
 /// One way to meet a policy, with a choice made for each `$or`.
 #[derive(Clone, Debug, Default)]
@@ -21,13 +25,13 @@ struct Requirement {
     is_absence: bool,
 }
 
-/// A requirement on its way down a document.
+/// A scalar that meets a requirement, or contradicts its absence.
 #[derive(Clone, Copy)]
-struct Search<'a> {
-    requirement: &'a Requirement,
+struct Hit {
+    leaf: NodeId,
+    /// The innermost object that contains it.
+    object: NodeId,
     position: Set,
-    /// What is left of the field's path.
-    path: &'a str,
 }
 
 impl Branch {
@@ -62,59 +66,97 @@ impl Branch {
         self.0.iter().flat_map(|it| &it.field.conditions).map(Condition::listed_patterns).sum()
     }
 
+    pub(super) fn is_met(&self, document: &Document) -> bool {
+        self.0.iter().all(|it| it.is_absence || it.has_hit(document)) && self.unmet(document).next().is_none()
+    }
+
     /// The fields that keep a document from matching.
-    pub(super) fn unmet<'a>(&'a self, document: &Value) -> impl Iterator<Item = &'a Field> + use<'a> {
-        let searches = Vec::from_iter(self.0.iter().enumerate().map(|(at, requirement)| Search {
-            requirement,
-            position: 1 << at,
-            path: &requirement.field.path,
-        }));
-        let found = find(document, &searches);
-        let unmet =
-            searches.into_iter().filter(move |it| (found & it.position != 0) == it.requirement.is_absence);
-        unmet.map(|search| &*search.requirement.field)
+    pub(super) fn unmet<'a>(&'a self, document: &Document) -> impl Iterator<Item = &'a Field> + use<'a> {
+        let found = self.find(document);
+        let unmet = self.positioned().filter(move |(position, it)| (found & position != 0) == it.is_absence);
+        unmet.map(|(_, requirement)| &*requirement.field)
+    }
+
+    /// The requirements whose hits count.
+    fn find(&self, document: &Document) -> Set {
+        let (mut found, mut in_elements, mut wanted): (Set, Set, Set) = (0, 0, 0);
+        for (position, requirement) in self.positioned().filter(|(_, it)| it.has_hit(document)) {
+            found |= position;
+            if document.path(requirement.field.key()).is_some_and(|path| path.is_below_array) {
+                in_elements |= position;
+                wanted |= if requirement.is_absence { 0 } else { position };
+            }
+        }
+        // Only requirements that compete for the element of an array need to know where their hits are.
+        if in_elements.count_ones() < 2 || wanted == 0 {
+            return found;
+        }
+        let mut hits = Vec::new();
+        for (position, requirement) in self.positioned().filter(|(position, _)| in_elements & position != 0) {
+            requirement.add_hits(document, position, &mut hits);
+        }
+        hits.sort_by_key(|hit| hit.leaf);
+        found & !in_elements | find_together(document, &hits, wanted)
+    }
+
+    fn positioned(&self) -> impl Iterator<Item = (Set, &Requirement)> {
+        self.0.iter().enumerate().map(|(at, requirement)| (1 << at, requirement))
     }
 }
 
-impl Search<'_> {
-    /// The search within a member, if its path leads there. Keys of the document may contain dots themselves.
-    fn below(self, key: &str) -> Option<Self> {
-        let path = self.path.strip_prefix('.')?.strip_prefix(key)?;
-        (path.is_empty() || path.starts_with('.')).then_some(Self { path, ..self })
+impl Requirement {
+    fn conditions(&self) -> &[Condition] {
+        if self.is_absence { const { &[Condition::Present] } } else { &self.field.conditions }
     }
 
-    /// Whether a scalar meets a condition, or contradicts an absence.
-    fn ends_at(&self, scalar: &Value) -> bool {
-        let Requirement { field, is_absence } = self.requirement;
-        self.path.is_empty() && if *is_absence { !scalar.is_null() } else { field.accepts(scalar) }
+    fn has_hit(&self, document: &Document) -> bool {
+        self.field.has_any(document, self.conditions())
     }
-}
 
-/// The searches that succeed within a value. No value is visited twice, and the JSON parser has bounded the depth.
-fn find(value: &Value, searches: &[Search<'_>]) -> Set {
-    match value {
-        Value::Object(members) => members.iter().fold(0, |found, (key, member)| {
-            let below = Vec::from_iter(searches.iter().filter_map(|search| search.below(key)));
-            if below.is_empty() { found } else { found | find(member, &below) }
-        }),
-        Value::Array(elements) => find_in_array(elements, searches),
-        scalar => select(searches, |search| search.ends_at(scalar)),
+    fn add_hits(&self, document: &Document, position: Set, hits: &mut Vec<Hit>) {
+        // A leaf may meet each of the conditions, and must be listed once.
+        let mut listed = HashSet::new();
+        let _ = self.field.search(document, self.conditions(), |leaves| {
+            document.count_steps(leaves.len());
+            for &leaf in leaves.iter().filter(|leaf| self.conditions().len() == 1 || listed.insert(**leaf)) {
+                let object = document.ancestors(leaf).find(|id| document.node(*id).kind == Kind::Object);
+                hits.push(Hit { leaf, object: object.expect("the root is an object"), position });
+            }
+            ControlFlow::Continue(())
+        });
     }
 }
 
-/// Keys within the elements count only in the element that meets most. If none meets any, an absence has to hold in all.
-fn find_in_array(elements: &[Value], searches: &[Search<'_>]) -> Set {
-    let within = select(searches, |search| !search.path.is_empty());
-    let wanted = within & select(searches, |search| !search.requirement.is_absence);
+/// The requirements that count within the innermost value that has all `hits`, which are sorted. The JSON parser has bounded the depth.
+///
+/// In an array, keys within the elements count only in the element that meets most of the `wanted` ones. If none meets any, an absence
+/// has to hold in all.
+fn find_together(document: &Document, hits: &[Hit], wanted: Set) -> Set {
+    let (first, last) = (hits[0].leaf, hits[hits.len() - 1].leaf);
+    if first == last {
+        return positions(hits.iter());
+    }
+    document.count_steps(STEPS_PER_HIT * hits.len());
+    let whole = document.ancestors(first).find(|id| document.node(*id).end > last).expect("the root has all");
+    let mut rest = hits;
+    let parts = std::iter::from_fn(|| {
+        let part = document.ancestors(rest.first()?.leaf).find(|id| document.node(*id).parent == whole)?;
+        let count = rest.iter().take_while(|hit| hit.leaf < document.node(part).end).count();
+        Some(find_together(document, rest.split_off(..count)?, wanted))
+    });
+    if document.node(whole).kind == Kind::Object {
+        return parts.fold(0, |found, part| found | part);
+    }
+    let within = positions(hits.iter().filter(|hit| hit.object > whole));
+    let wanted = wanted & within;
     let merit = |found: &Set| ((found & wanted).count_ones(), Reverse((found & within).count_ones()));
     let mut anywhere = 0;
-    let found = elements.iter().map(|element| find(element, searches)).inspect(|found| anywhere |= found);
-    match found.max_by_key(merit) {
+    match parts.inspect(|found| anywhere |= found).max_by_key(merit) {
         Some(best) if best & wanted != 0 => best | anywhere & !within,
         _ => anywhere,
     }
 }
 
-fn select(searches: &[Search<'_>], holds: impl Fn(&Search<'_>) -> bool) -> Set {
-    searches.iter().filter(|search| holds(search)).fold(0, |set, search| set | search.position)
+fn positions<'a>(hits: impl Iterator<Item = &'a Hit>) -> Set {
+    hits.fold(0, |set, hit| set | hit.position)
 }

@@ -6,6 +6,8 @@ use std::ops::RangeBounds;
 
 use serde_json::Value;
 
+use super::document::Scalar;
+use super::index::Keys;
 use super::number::Number;
 use super::pattern::Pattern;
 use super::{Invalid, invalid};
@@ -71,19 +73,55 @@ impl Condition {
     }
 
     /// Whether a scalar meets the condition. None meets [`Condition::Absent`], which is about all values of a key.
-    pub(super) fn accepts(&self, scalar: &Value) -> bool {
-        match self {
-            Self::Present => !scalar.is_null(),
-            Self::Absent => false,
-            Self::Equals(literal) => scalar == literal,
-            Self::Within(range) => Number::of(scalar).is_some_and(|number| range.contains(&number)),
-            Self::Like(pattern) => pattern.matches(scalar),
-            Self::Unlike(patterns) => !patterns.iter().any(|pattern| pattern.matches(scalar)),
-            Self::NoneOf { texts, numbers } => match scalar {
-                Value::String(text) => !texts.contains(text),
-                other => Number::of(other).is_none_or(|number| !numbers.contains(&number)),
-            },
+    pub(super) fn accepts(&self, scalar: Scalar<'_>) -> bool {
+        match (self, scalar) {
+            (Self::Present, _) => scalar != Scalar::Null,
+            (Self::Equals(literal), _) => Scalar::of(literal) == Some(scalar),
+            (Self::Within(range), Scalar::Number(number)) => range.contains(&number),
+            (Self::Like(pattern), Scalar::Text(text)) => pattern.matches(text),
+            (Self::Absent | Self::Within(_) | Self::Like(_), _) => false,
+            (Self::Unlike(patterns), Scalar::Text(text)) => {
+                !patterns.iter().any(|pattern| pattern.matches(text))
+            }
+            (Self::NoneOf { texts, .. }, Scalar::Text(text)) => !texts.contains(text),
+            (Self::NoneOf { numbers, .. }, Scalar::Number(number)) => !numbers.contains(&number),
+            (Self::Unlike(_) | Self::NoneOf { .. }, _) => true,
         }
+    }
+
+    /// What [`Condition::accepts`] may cost, in comparisons of short scalars.
+    pub(super) fn steps_for(&self, scalar: Scalar<'_>) -> usize {
+        match (self, scalar) {
+            (Self::Like(pattern), Scalar::Text(text)) => pattern.steps_for(text),
+            (Self::Unlike(patterns), Scalar::Text(text)) => {
+                patterns.iter().map(|it| it.steps_for(text)).sum()
+            }
+            _ => 1,
+        }
+    }
+
+    /// Ranges each of which has all scalars that meet the condition.
+    ///
+    /// `exists` and a list of excluded values need none: among distinct scalars, they reject no more than the policy names.
+    pub(super) fn necessary_keys(&self) -> Vec<Keys> {
+        let limit = |bound: &Bound<Number>, extreme| match bound {
+            Included(number) | Excluded(number) => Scalar::Number(*number),
+            Unbounded => Scalar::Number(extreme),
+        };
+        match self {
+            Self::Equals(literal) => Vec::from_iter(Scalar::of(literal).map(|it| Keys::between(it, it))),
+            Self::Within((lower, upper)) => {
+                vec![Keys::between(limit(lower, Number::MIN), limit(upper, Number::MAX))]
+            }
+            Self::Like(pattern) => pattern.necessary_keys(),
+            Self::Present | Self::Absent | Self::Unlike(_) | Self::NoneOf { .. } => Vec::new(),
+        }
+    }
+
+    /// Ranges in which no scalar meets the condition.
+    pub(super) fn excluded_keys(&self) -> impl Iterator<Item = Keys> {
+        let patterns = if let Self::Unlike(patterns) = self { &patterns[..] } else { &[] };
+        patterns.iter().filter_map(Pattern::exact_keys)
     }
 
     pub(super) fn listed_patterns(&self) -> usize {

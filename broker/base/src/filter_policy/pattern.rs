@@ -5,7 +5,11 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde_json::Value;
 
+use super::index::{Form, Keys};
 use super::{Invalid, invalid};
+
+/// Bytes that a search in a text reads in about the time of one comparison.
+const BYTES_PER_STEP: usize = 16;
 
 #[derive(Debug)]
 pub(super) enum Pattern {
@@ -77,8 +81,50 @@ impl Pattern {
             .ok_or_else(|| invalid(format!("Malformed CIDR, mask bits must be at most {width}")))
     }
 
-    pub(super) fn matches(&self, value: &Value) -> bool {
-        let Some(text) = value.as_str() else { return false };
+    /// The keys of exactly the texts that match. None: they are no range of any index.
+    pub(super) fn exact_keys(&self) -> Option<Keys> {
+        match self {
+            Self::Prefix(prefix) => Some(Keys::of_affix(Form::Plain, prefix)),
+            Self::Suffix(suffix) => Some(Keys::of_affix(Form::Reversed, suffix)),
+            Self::Caseless(text) => Some(Keys::of_text(Form::Lowercase, text)),
+            Self::CaselessPrefix(prefix) => Some(Keys::of_affix(Form::Lowercase, prefix)),
+            Self::CaselessSuffix(suffix) => Some(Keys::of_affix(Form::LowercaseReversed, suffix)),
+            Self::Cidr(block) => Some(Keys::of_block(block)),
+            Self::Wildcard(parts) => match &parts[..] {
+                [text] => Some(Keys::of_text(Form::Plain, text)),
+                [first, last] if last.is_empty() => Some(Keys::of_affix(Form::Plain, first)),
+                [first, last] if first.is_empty() => Some(Keys::of_affix(Form::Reversed, last)),
+                _ => None,
+            },
+        }
+    }
+
+    /// Ranges each of which has all texts that match.
+    pub(super) fn necessary_keys(&self) -> Vec<Keys> {
+        match (self.exact_keys(), self) {
+            (None, Self::Wildcard(parts)) if let [first, middle @ .., last] = &parts[..] => {
+                let ends = [Keys::of_affix(Form::Plain, first), Keys::of_affix(Form::Reversed, last)];
+                ends.into_iter().chain(middle.iter().flat_map(|part| Keys::of_infix(part))).collect()
+            }
+            (exact, _) => Vec::from_iter(exact),
+        }
+    }
+
+    /// What [`Pattern::matches`] may cost, in comparisons of short scalars.
+    pub(super) fn steps_for(&self, text: &str) -> usize {
+        let searched = match self {
+            Self::Wildcard(parts) if parts.len() > 2 => {
+                text.len() + text.len().min(parts.len()) * BYTES_PER_STEP
+            }
+            Self::Caseless(own) | Self::CaselessPrefix(own) | Self::CaselessSuffix(own) => {
+                own.len().min(text.len())
+            }
+            _ => 0,
+        };
+        1 + searched / BYTES_PER_STEP
+    }
+
+    pub(super) fn matches(&self, text: &str) -> bool {
         match self {
             Self::Prefix(prefix) => text.starts_with(prefix),
             Self::Suffix(suffix) => text.ends_with(suffix),
@@ -91,7 +137,7 @@ impl Pattern {
     }
 }
 
-fn lowercase(text: &str) -> impl DoubleEndedIterator<Item = char> {
+pub(super) fn lowercase(text: &str) -> impl DoubleEndedIterator<Item = char> {
     text.chars().flat_map(char::to_lowercase)
 }
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand, value_parser};
-use cmq_admin::MembersAnswer;
+use cmq_admin::{Backfill, MembersAnswer};
+use indicatif::HumanBytes;
 
 use super::Outcome;
 use crate::client::{Client, Path};
@@ -44,7 +45,7 @@ enum Change {
         #[command(flatten)]
         patience: Patience,
     },
-    /// Replace a member whose volume is lost with a broker that runs with --join on an empty directory
+    /// Replace a member whose volume is lost or too small with a broker that runs with --join on an empty directory
     Replace {
         /// Slot or peer address of the member
         member: String,
@@ -120,6 +121,7 @@ impl Members {
             note("There is nothing to change: the cluster has these members, volumes and shards already.");
         } else {
             plan.steps.iter().for_each(note);
+            backfills(&client, &plan).await?.iter().map(describe).for_each(note);
             note(plan.result());
             terminal.confirm("This changes the cluster.")?;
             // The list replaces the cluster's, so it would undo what somebody else changed while the question was open.
@@ -127,7 +129,7 @@ impl Members {
                 change.plan(target, &client).await?.request == plan.request,
                 "the members have changed meanwhile, so this change was not made; run the command again"
             );
-            client.put::<MembersAnswer>(&Path::new(["members"]), &plan.request).await?;
+            client.put::<MembersAnswer>(&Path::new(["members"]), &plan.order()).await?;
             note("The change has begun. It goes on if you interrupt this command.");
         }
         let Some(state) = wait::until_done(&client, &plan, change.timeout()).await else {
@@ -163,17 +165,17 @@ impl Change {
                         plan.keep(leaving);
                         continue;
                     }
-                    let volume =
-                        newcomer::volume(target, client, &state, address, volumes.get(index)).await?;
-                    plan.add(address, volume, zones.get(index).cloned().unwrap_or_default())?;
+                    let newcomer =
+                        newcomer::meet(target, client, &state, address, volumes.get(index)).await?;
+                    plan.add(address, newcomer, zones.get(index).cloned().unwrap_or_default())?;
                 }
             }
             Self::Replace { member, address, volume, .. } => {
                 let old = state.find(member)?;
                 let address = address.as_ref().unwrap_or(&old.address);
                 let is_emptied = volume.is_none() && *address == old.address;
-                let volume = newcomer::volume(target, client, &state, address, volume.as_ref()).await?;
-                plan.replace(old, address, volume, is_emptied)?;
+                let newcomer = newcomer::meet(target, client, &state, address, volume.as_ref()).await?;
+                plan.replace(old, address, newcomer, is_emptied)?;
             }
             Self::Remove { members, .. } => {
                 for member in members {
@@ -187,7 +189,9 @@ impl Change {
                 }
                 plan.relocate(old, address.as_deref(), zone.as_deref())?;
             }
-            Self::Layout { shards, replication_factor, .. } => plan.lay_out(*shards, *replication_factor)?,
+            Self::Layout { shards, replication_factor, .. } => {
+                plan.lay_out(&state, *shards, *replication_factor)?
+            }
         }
         plan.check(&state)?;
         Ok(plan)
@@ -201,6 +205,26 @@ impl Change {
         | Self::Layout { patience, .. }) = self;
         Duration::from_secs(patience.timeout.into())
     }
+}
+
+/// What the members would copy. The broker refuses here what does not fit, before anybody is asked to agree.
+async fn backfills(client: &Client, plan: &Plan) -> Result<Vec<Backfill>> {
+    if !plan.is_checked() {
+        return Ok(Vec::new());
+    }
+    let path = Path::new(["members"]).with("dryRun", true);
+    Ok(client.put::<MembersAnswer>(&path, &plan.order()).await?.backfills)
+}
+
+fn describe(&Backfill { slot, bytes, room_bytes }: &Backfill) -> String {
+    let room = match room_bytes {
+        Some(room) if room < bytes => {
+            format!("has room for only {}, so the change will wait", HumanBytes(room))
+        }
+        Some(room) => format!("has room for {}", HumanBytes(room)),
+        None => "has not said whether it has the room".into(),
+    };
+    format!("Member {slot} copies {} of messages, and {room}.", HumanBytes(bytes))
 }
 
 async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {

@@ -68,7 +68,7 @@ impl Queues {
             Reverse(match self.sort {
                 Sort::Name => None,
                 Sort::Backlog => Some(counts.ready + counts.in_flight + counts.delayed),
-                Sort::Age => counts.oldest_age_ms,
+                Sort::Age => counts.longest_wait_ms,
             })
         });
         let header = ["QUEUE", "READY", "IN FLIGHT", "DELAYED", "OLDEST", "DEAD-LETTER QUEUE", "NOTES"];
@@ -101,7 +101,7 @@ fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -
         counts.ready.to_string(),
         counts.in_flight.to_string(),
         counts.delayed.to_string(),
-        cell(counts.oldest_age_ms.map(age)),
+        cell(counts.longest_wait_ms.map(age)),
         cell(queue.dead_letter_queue.as_ref()),
         notes.unwrap_or_default(),
     ]

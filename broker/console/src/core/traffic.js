@@ -28,7 +28,7 @@ export class Traffic {
    * @param {History | null} [history]
    */
   record({ counts, counters }, atMs, history) {
-    return this.add({ atMs, backlog: backlog(counts), ageMs: counts.oldestAgeMs ?? 0 }, counters, history);
+    return this.add({ atMs, backlog: backlog(counts), ageMs: counts.longestWaitMs ?? 0 }, counters, history);
   }
 
   /**

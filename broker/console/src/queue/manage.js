@@ -62,7 +62,7 @@ export function openChange(broker, queue) {
         ${when(expires(), () => [
           notice(
             "warning",
-            `This drops the messages that are older, for good. The oldest has waited ${mayHideOlder ? "at least " : ""}${duration(counts.oldestAgeMs)}, and ${duration(retentionInForceSeconds * 1000)} are in force.`,
+            `This drops the messages that are older, for good. The oldest was sent ${mayHideOlder ? "at least " : ""}${duration(counts.oldestAgeMs)} ago, and ${duration(retentionInForceSeconds * 1000)} are in force.`,
           ),
           confirmationField(name),
         ])}`,

@@ -6,7 +6,7 @@ import { facts, queueLink } from "../ui/widgets.js";
 
 /** @param {Queue} queue */
 export function settingsInWords({ attributes, deadLetter }) {
-  const { delaySeconds, retryBackoff, rewindSeconds, pollingWaitSeconds, groups } = attributes;
+  const { delaySeconds, retryBackoff, rewindSeconds, pollingWaitSeconds, groups, receivesPerSecond } = attributes;
   const perGroup = groups ? `, ${number(groups.maxInFlight)} of each message group` : "";
   return facts({
     Delivery: attributes.paused ? "Paused" : null,
@@ -23,6 +23,7 @@ export function settingsInWords({ attributes, deadLetter }) {
     "Largest message": bytes(attributes.maxMessageBytes),
     "Largest backlog": plural(attributes.maxMessages, "message"),
     "In flight": `At most ${plural(attributes.maxInFlight, "message")}${perGroup}`,
+    "Receive rate": receivesPerSecond ? `At most ${plural(receivesPerSecond, "message")} a second` : null,
     Delayed: `At most ${plural(attributes.maxDelayed, "message")}`,
   });
 }

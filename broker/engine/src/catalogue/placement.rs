@@ -18,12 +18,57 @@ impl Catalogue {
         self.members().filter(move |seat| slots.is_some_and(|slots| slots.contains(&seat.member.slot)))
     }
 
+    /// A copy of the plan, to try a change on.
+    pub fn layout(&self) -> Layout {
+        let members = self.members().map(|seat| seat.member.clone()).collect();
+        Layout { plan: self.plan.clone(), members, factor: self.replication_factor() }
+    }
+
     /// Mends the plan after a change.
     pub(super) fn place(&mut self) {
         let mut plan = std::mem::take(&mut self.plan);
         plan.resize(self.shards().into(), Vec::new());
         let members = Vec::from_iter(self.members().map(|seat| &seat.member));
         self.plan = Planner::new(plan, &members).mend(self.replication_factor().into());
+    }
+}
+
+/// Which members are to store which shards.
+#[derive(Clone, Debug, Default)]
+pub struct Layout {
+    plan: Plan,
+    members: Vec<Member>,
+    factor: u8,
+}
+
+impl Layout {
+    /// The shards of a slot, counted from 0.
+    pub fn shards_of(&self, slot: u8) -> impl Iterator<Item = usize> {
+        (0..self.plan.len()).filter(move |shard| self.plan[*shard].contains(&slot))
+    }
+
+    /// For each of `members`, the present shards, counted from 0, that it would have to copy. The catalogue takes the members, the
+    /// replication factor and the shards in this order.
+    pub fn copies_after(
+        &self,
+        members: &[Member],
+        factor: Option<u8>,
+        shards: Option<u16>,
+    ) -> Vec<Vec<usize>> {
+        let mut by_slot = Vec::from_iter(members);
+        by_slot.sort_by_key(|member| member.slot);
+        let mend = |plan, factor: u8| Planner::new(plan, &by_slot).mend(factor.into());
+        let factor = factor.unwrap_or(self.factor);
+        let mut plan = mend(mend(self.plan.clone(), self.factor), factor);
+        plan.resize(plan.len().max(shards.map_or(0, usize::from)), Vec::new());
+        let plan = mend(plan, factor);
+        let copies = |new: &Member| {
+            let keeps_volume =
+                self.members.iter().any(|old| (old.slot, old.volume) == (new.slot, new.volume));
+            let has = |shard: usize| keeps_volume && self.plan[shard].contains(&new.slot);
+            (0..self.plan.len()).filter(|shard| plan[*shard].contains(&new.slot) && !has(*shard)).collect()
+        };
+        members.iter().map(copies).collect()
     }
 }
 

@@ -180,6 +180,13 @@ fn settings() -> Cases<QueueAttributes> {
                 ..attributes()
             },
         ),
+        (
+            "attributes.rate",
+            QueueAttributes {
+                settings: QueueSettings { receives_per_second: Some(215), ..attributes().settings },
+                ..attributes()
+            },
+        ),
         ("attributes.closed", QueueAttributes { closed: true, ..attributes() }),
     ]
 }

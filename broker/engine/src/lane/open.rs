@@ -41,6 +41,11 @@ impl OpenChunk {
         *self = Self::of(&Vec::from_iter(self.slots().filter(|slot| slot.body != body)));
     }
 
+    pub(super) fn replace(&mut self, at: usize, slot: Slot) {
+        let slots = self.slots().enumerate().map(|(other, old)| if other == at { slot } else { old });
+        *self = Self::of(&Vec::from_iter(slots));
+    }
+
     pub(super) fn push(&mut self, slot: Slot) {
         let base = self.back().unwrap_or(Slot::ZERO);
         self.out.bytes.truncate(self.end as usize);

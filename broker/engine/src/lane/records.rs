@@ -1,6 +1,7 @@
 //! The messages of a lane that have state of their own, with the counts and orders that follow from it.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 use std::ops::Range;
 
 use super::delays::{Delay, Delays, Due};
@@ -25,9 +26,11 @@ struct Tables {
     leased: u32,
     /// Messages that wait for their retry.
     waiting: u32,
-    /// Runs and holes are here because few lanes have any, and fields of their own would enlarge every lane.
+    /// The rest is here because few lanes have it, and fields of their own would enlarge every lane.
     runs: Option<Box<Runs>>,
     holes: Option<Box<Holes>>,
+    /// See [`super::Lane::note_fresh_due`].
+    fresh_due_ms: Option<NonZeroU64>,
 }
 
 static EMPTY: Tables = Tables::new(None);
@@ -173,6 +176,17 @@ impl Records {
         }
     }
 
+    pub(super) fn fresh_due_ms(&self) -> Option<u64> {
+        self.tables().fresh_due_ms.map(NonZeroU64::get)
+    }
+
+    pub(super) fn set_fresh_due_ms(&mut self, due_ms: Option<u64>) {
+        if due_ms != self.fresh_due_ms() {
+            self.tables_mut().fresh_due_ms = due_ms.and_then(NonZeroU64::new);
+            self.free_if_unused();
+        }
+    }
+
     /// How many holes are bits.
     pub(crate) fn holes(&self) -> u64 {
         self.bits().map_or(0, Holes::len)
@@ -218,7 +232,8 @@ impl Records {
     }
 
     fn free_if_unused(&mut self) {
-        if self.is_empty() && self.runs().is_none() && self.bits().is_none() {
+        if self.is_empty() && self.runs().is_none() && self.bits().is_none() && self.fresh_due_ms().is_none()
+        {
             self.0 = None;
         }
     }
@@ -279,6 +294,7 @@ impl Tables {
             waiting: 0,
             runs: None,
             holes: None,
+            fresh_due_ms: None,
         }
     }
 

@@ -12,6 +12,8 @@ use crate::message::Slot;
 const LANE_FORMAT: u8 = 1;
 /// Has the runs after the open chunk. Only engine version 6 has any.
 const RUNS_FORMAT: u8 = 2;
+/// Begins with the due time of the head, which a row of another format follows. Only engine version 6 notes it.
+const FRESH_DUE_FORMAT: u8 = 3;
 const RECORDS_FORMAT: u8 = 1;
 /// Has a bitmap of holes before the records. Only engine version 6 has any.
 const HOLES_FORMAT: u8 = 2;
@@ -51,7 +53,12 @@ impl LaneKind {
 impl Lane {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let runs = self.records.runs();
-        let mut out = Writer::with_format(if runs.is_some() { RUNS_FORMAT } else { LANE_FORMAT });
+        let format = if runs.is_some() { RUNS_FORMAT } else { LANE_FORMAT };
+        let fresh_due_ms = self.records.fresh_due_ms();
+        let mut out = Writer::with_format(fresh_due_ms.map_or(format, |_| FRESH_DUE_FORMAT));
+        if let Some(due_ms) = fresh_due_ms {
+            out.int(due_ms).u8(format);
+        }
         self.role.encode(&mut out);
         out.text_option(self.group.as_deref())
             .int(self.fresh)
@@ -71,9 +78,16 @@ impl Lane {
 
     /// Reads a lane row; its records come from rows of their own.
     pub(crate) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
-        let has_runs = row.first() == Some(&RUNS_FORMAT);
-        let mut from =
-            Reader::with_format(row, if has_runs { RUNS_FORMAT } else { LANE_FORMAT }, "a lane row")?;
+        let mut from = Reader::new(row, "a lane row");
+        let (fresh_due_ms, format) = match from.u8()? {
+            FRESH_DUE_FORMAT => (Some(from.int()?), from.u8()?),
+            format => (None, format),
+        };
+        let has_runs = match format {
+            LANE_FORMAT => false,
+            RUNS_FORMAT => true,
+            _ => return Err(from.error()),
+        };
         let mut role = LaneKind::decode(&mut from)?;
         if matches!(role, LaneKind::Kept { .. }) && faults::is_active(Fault::RewindForgets) {
             role = LaneKind::Dropped;
@@ -95,6 +109,7 @@ impl Lane {
         if let Some(runs) = runs {
             lane.records.put_runs(Box::new(runs));
         }
+        lane.records.set_fresh_due_ms(fresh_due_ms);
         let is_watermark_ahead = lane.records.watermark().is_some_and(|(_, sequence)| sequence >= lane.tail);
         if lane.tail > SEQUENCE_MAX || !is_dense || !fits || is_watermark_ahead {
             return Err(from.error());

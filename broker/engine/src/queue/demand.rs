@@ -1,7 +1,7 @@
 //! How much work a queue has for consumers. It only reads, and no outcome depends on it.
 
 use super::Queue;
-use crate::lane::{Head, Lane};
+use crate::lane::Lane;
 
 /// The work that a queue has for consumers. A *task* is what only one consumer can have at a time: a message, or a group of a FIFO queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -12,15 +12,15 @@ pub struct Demand {
     pub runnable: u64,
     /// Messages that are leased or ready, also those that a pause, a limit or their group holds back.
     pub backlog: u64,
-    /// About when the oldest runnable task was sent, in Unix milliseconds.
+    /// About since when the longest-waiting runnable task is due, in Unix milliseconds.
     pub oldest_runnable_ms: Option<u64>,
 }
 
 impl Queue {
     /// Examines up to `lanes_max` ready lanes, and as many for leases. Each further ready lane or lease counts as one task.
     pub(crate) fn demand(&self, lanes_max: usize) -> Demand {
-        let active = self.stored - self.in_flight - self.delayed;
-        let examined = self.ready.iter().take(lanes_max).map(|(.., id)| &self.lanes[id]);
+        let active = self.active();
+        let examined = self.ready.iter().take(lanes_max).map(|key| &self.lanes[&key.lane]);
         let runnable = match self.attributes.group_limit() {
             _ if self.is_fifo() => self.ready.len() as u64,
             Some(limit) => {
@@ -33,7 +33,7 @@ impl Queue {
             running: self.running_tasks(lanes_max).into(),
             runnable: runnable.min(active).min(self.room()),
             backlog: active + u64::from(self.leased),
-            oldest_runnable_ms: examined.filter_map(|lane| self.head_sent_ms(lane)).min(),
+            oldest_runnable_ms: examined.filter_map(|lane| lane.due_ms(lane.head(self.is_fifo(), 0))).min(),
         }
     }
 
@@ -43,14 +43,6 @@ impl Queue {
         }
         let leases = self.lanes.iter().take(lanes_max).map(|(_, lane)| lane.listing.leased);
         self.leased - leases.map(|batch| batch.saturating_sub(1)).sum::<u32>()
-    }
-
-    fn head_sent_ms(&self, lane: &Lane) -> Option<u64> {
-        match lane.head(self.is_fifo(), 0) {
-            Head::None => None,
-            Head::Returned(sequence) => lane.records.get(sequence).map(|record| record.slot.sent_ms),
-            Head::Fresh => Some(lane.fresh_sent_ms),
-        }
     }
 }
 

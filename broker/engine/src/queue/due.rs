@@ -57,7 +57,7 @@ impl Queue {
     /// Whether a FIFO message that is too old at the end of its delay or lease must keep its order, in the dead-letter queue or the trash.
     fn ages_in_line(&self, record: &Record) -> bool {
         self.moves_by_age() && !record.is_returned()
-            || self.has_trash_lanes && matches!(record.state, State::Delayed { .. })
+            || self.is_at_version_6 && matches!(record.state, State::Delayed { .. })
     }
 
     /// Ends a delay or a lease. Where the queue has a retry back-off, a message waits after a lease, unless its next
@@ -124,6 +124,7 @@ impl Queue {
             return;
         };
         let parks = self.parks(&record);
+        let slot = self.due_again(&record, self.lanes[&id].role, context.stamp_ms);
         let may_park = self.records - (self.delayed as usize) < PARKED_RECORDS_MAX;
         // Behind untouched messages it could not have a timer.
         let is_timed_elsewhere =
@@ -154,9 +155,13 @@ impl Queue {
                 // Generations begin anew each time that a message is put behind. Receives count since the rewind.
                 _ => self.parks(&Record { generation: record.slot.receive_count, ..record }),
             };
-            return self.put_behind(id, if is_plain { AGAIN_LANE } else { id }, record.slot, context);
+            return self.put_behind(id, if is_plain { AGAIN_LANE } else { id }, slot, context);
         }
-        let has_record = lane.give_back(sequence, parks);
+        let has_record = lane.give_back(sequence, slot, parks);
+        let is_early = matches!(record.state, State::Delayed { due_ms } if due_ms > context.stamp_ms);
+        if is_early && !has_record && self.is_at_version_6 {
+            lane.correct_due(sequence, slot);
+        }
         self.end_state(id, sequence, &record, role, context);
         if is_leased {
             self.in_flight -= 1;

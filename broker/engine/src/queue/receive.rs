@@ -58,7 +58,7 @@ impl Queue {
     ) -> Outcome {
         self.forget_attempts(context);
         let has_due_timer = self.has_due_timer(context.stamp_ms);
-        let most = self.room().min(u64::from(max)) as usize;
+        let most = self.room().min(self.tokens(context.stamp_ms)).min(u64::from(max)) as usize;
         let mut answer = Answer {
             deliveries: Vec::with_capacity(most.min(DELIVERIES_TYPICAL)),
             bytes_left: max_bytes,
@@ -67,7 +67,7 @@ impl Queue {
         let mut end = None;
         while answer.deliveries.len() < most
             && end.is_none()
-            && let Some((_, _, id)) = self.ready.first().copied()
+            && let Some(id) = self.ready.first().map(|key| key.lane)
         {
             // With other groups waiting, each gets one message in turn. A FIFO group is taken as long as it has some,
             // for it is locked afterwards; what a rewind brought back is taken in order before anything else.
@@ -84,6 +84,7 @@ impl Queue {
         if let Some(attempt) = attempt {
             self.remember_attempt(attempt, &deliveries, context);
         }
+        self.take_tokens(deliveries.len() as u64, context);
         self.totals.received += deliveries.len() as u64;
         self.totals.received_bytes += u64::from(max_bytes - bytes_left);
         let is_partial = end == Some(End::Cut) || has_due_timer && deliveries.len() < usize::from(max);
@@ -223,8 +224,14 @@ impl Queue {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let before = lane.records.len();
         let passed = lane.pass_fresh(slot, is_fifo);
-        if let Some(next) = lane.fresh_slot(self.epoch, id, &context.pages) {
+        let next = lane.fresh_slot(self.epoch, id, &context.pages);
+        if let Some(next) = next {
             lane.fresh_sent_ms = next.sent_ms;
+        }
+        if self.is_at_version_6 {
+            // Without its page, a message waits from now on: an earlier guess could report a wait that never was.
+            let due_ms = next.map(|next| next.due_ms()).or_else(|| lane.held_up_until_ms());
+            lane.note_fresh_due(due_ms.unwrap_or(context.stamp_ms));
         }
         let forgotten = before - lane.records.len();
         self.records -= forgotten;

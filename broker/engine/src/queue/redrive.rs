@@ -188,7 +188,7 @@ impl Queue {
             return;
         }
         if is_new {
-            let total = if order.is_stopped { 0 } else { self.stored - self.in_flight - self.delayed };
+            let total = if order.is_stopped { 0 } else { self.active() };
             self.redrive = Task { total, ..self.redrive.followed_by(order, context.stamp_ms) };
         }
         if is_new && !order.is_stopped && !self.is_fifo() && context.engine.has_ledgers() {
@@ -327,7 +327,7 @@ impl Queue {
     ) {
         let id = self.lane_of(group, priority, context);
         self.count_in(&slot, context);
-        self.append(id, slot, context);
+        self.append(id, self.due_from(slot, context.stamp_ms), context);
         self.settle(id, context);
         self.redrive.kept += 1;
         context.dirty.mark(RowKey::Queue(self.epoch));

@@ -12,6 +12,7 @@ use crate::lane::Lane;
 use crate::ledger::Ledger;
 use crate::limits::ATTEMPTS_MAX;
 use crate::message::{LaneId, QueueEpoch};
+use crate::rate::TokenBucket;
 use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 use crate::version::EngineVersion;
@@ -34,6 +35,8 @@ const CARRIED_FORMAT: u8 = 8;
 const BOUNDED_FLOOR_FORMAT: u8 = 9;
 /// Begins with the own retention of a queue that keeps dead copies, which only engine version 5 notes.
 const OWN_RETENTION_FORMAT: u8 = 10;
+/// Begins with the token bucket of the receive rate, which only engine version 6 has.
+const BUCKET_FORMAT: u8 = 11;
 
 /// What an epoch is to its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +52,9 @@ impl Queue {
         let (mut out, is_removed) = (Writer::default(), standing == Standing::Removed);
         if standing == Standing::Trashed {
             out.u8(TRASH_FORMAT).int_option(self.returns_to.map(|target| target.0.into()));
+        }
+        if self.bucket != TokenBucket::default() {
+            self.bucket.encode(out.u8(BUCKET_FORMAT));
         }
         if self.carried.len() > 0 {
             self.carried.encode(out.u8(CARRIED_FORMAT));
@@ -88,6 +94,10 @@ impl Queue {
             TRASH_FORMAT => (Standing::Trashed, from.int32_option()?.map(QueueId), from.u8()?),
             format => (Standing::Live, None, format),
         };
+        let (bucket, format) = match format {
+            BUCKET_FORMAT => (TokenBucket::decode(&mut from)?, from.u8()?),
+            format => (TokenBucket::default(), format),
+        };
         let (carried, format) = match format {
             CARRIED_FORMAT => (CarriedLeases::decode(&mut from)?, from.u8()?),
             format => (CarriedLeases::default(), format),
@@ -123,7 +133,7 @@ impl Queue {
         (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
         (queue.ledger, queue.floor, queue.returns_to, queue.carried) = (ledger, floor, returns_to, carried);
-        queue.own_retention = own_retention;
+        (queue.own_retention, queue.bucket) = (own_retention, bucket);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }
@@ -168,7 +178,7 @@ impl Queue {
 
     /// Builds the tables that follow from the rows.
     pub(crate) fn finish_restore(&mut self, has_dead_letter_queue: bool, engine: &EngineVersion) {
-        (self.has_dead_letter_queue, self.has_trash_lanes) = (has_dead_letter_queue, engine.has_takes());
+        (self.has_dead_letter_queue, self.is_at_version_6) = (has_dead_letter_queue, engine.has_takes());
         self.deduplication.ring.build_index();
         self.index_all();
     }

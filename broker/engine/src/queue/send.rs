@@ -162,18 +162,21 @@ impl Queue {
         self.count_in(&slot, context);
         self.count_entered(1, context);
         let id = self.lane_of(group, priority, context);
+        let ready_ms = context.stamp_ms.saturating_add(delay_ms);
+        let due = self.due_from(slot, self.due_in_line_ms(id, ready_ms));
         if delay_ms == 0 {
-            self.append(id, slot, context);
+            self.append(id, due, context);
             return id;
         }
         let (id, sequence) = if self.is_fifo() || id != DEFAULT_LANE {
-            (id, self.append(id, slot, context))
+            (id, self.append(id, due, context))
         } else {
             self.stored += 1;
             self.note_arrival(DELAYED_LANE, &slot, context);
             (DELAYED_LANE, self.lanes.get_or_create(DELAYED_LANE).skip_slot())
         };
-        self.delay(id, sequence, slot, context.stamp_ms.saturating_add(delay_ms));
+        // The record has the time in its state, and is packed only without one in its slot.
+        self.delay(id, sequence, Slot { due_after_seconds: 0, ..slot }, ready_ms);
         if self.lanes[&id].fresh == sequence && !self.is_fifo() {
             self.pass_fresh(id, &slot, context);
         }

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use super::{Queue, rank_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
-use crate::lane::{Lane, LaneKind, Listing, OptionalStamp, ReadyKey, State};
+use crate::lane::{Lane, LaneKind, Listing, OptionalStamp, State};
 use crate::message::{DEFAULT_LANE, LaneId};
 use crate::queue::Context;
+use crate::rate::TokenBucket;
 use crate::row::RowKey;
 
 impl Queue {
@@ -32,8 +33,8 @@ impl Queue {
         let is_ready = lane.is_ready(is_fifo) && may_lease;
         // Those that go first have the times of their segments as tickets.
         if is_ready && !lane.goes_first() && lane.listing.rank.is_none_or(|rank| rank == 0) {
-            leave_line(&mut self.ready, id, lane);
-            lane.ticket = self.next_ticket;
+            self.leave_line(id);
+            self.lanes.get_or_create(id).ticket = self.next_ticket;
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
         }
@@ -55,15 +56,6 @@ impl Queue {
                 self.settle(DEFAULT_LANE, context);
                 context.effects.wake(self.epoch.queue);
             }
-        }
-    }
-
-    /// Takes a lane that was served out of the line, unless no other one waits. Settling it must follow, and puts it at the end.
-    pub(super) fn end_turn(&mut self, id: LaneId) {
-        if self.ready.len() > 1
-            && let Some(lane) = self.lanes.get_mut(&id)
-        {
-            leave_line(&mut self.ready, id, lane);
         }
     }
 
@@ -94,8 +86,9 @@ impl Queue {
     /// Puts a lane where it belongs in the tables of what is ready and of what grows old.
     fn index_lane(&mut self, id: LaneId, is_ready: bool) {
         let (is_fifo, new) = (self.is_fifo(), self.listing(id, &self.lanes[&id], is_ready));
+        let mut old_key = self.ready_key(id, &self.lanes[&id]);
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        let mut old = std::mem::replace(&mut lane.listing, new);
+        let old = std::mem::replace(&mut lane.listing, new);
         self.leased = self.leased + new.leased - old.leased;
         self.group_bytes = self.group_bytes + usize::from(new.memory_bytes) - usize::from(old.memory_bytes);
         if lane.can_leave(is_fifo) {
@@ -103,7 +96,12 @@ impl Queue {
         } else {
             self.leaving.remove(&id);
         }
-        relist(&mut self.ready, &mut old.rank, new.rank, |rank| (rank, lane.ticket, id));
+        let lane = &self.lanes[&id];
+        let (new_key, has_group) = (self.ready_key(id, lane), lane.group.is_some());
+        relist(&mut self.ready, &mut old_key, new_key, |key| key);
+        if !has_group && new.leased != old.leased {
+            self.set_leased_without_group(self.leased_without_group + new.leased - old.leased);
+        }
         relist(&mut self.age_timers, &mut old.age_timer.ms(), new.age_timer.ms(), |due_ms| (due_ms, id));
         relist(&mut self.oldest, &mut old.oldest.ms(), new.oldest.ms(), |sent_ms| (sent_ms, id));
     }
@@ -116,6 +114,9 @@ impl Queue {
         let has_other_backoff = self.attributes.settings.retry_backoff != attributes.settings.retry_backoff;
         if context.engine.has_bounded_floors() {
             self.note_retention(attributes.settings.retention_seconds);
+        }
+        if self.attributes.settings.receives_per_second != attributes.settings.receives_per_second {
+            self.bucket = TokenBucket::default();
         }
         self.attributes = attributes;
         if has_other_backoff {
@@ -149,17 +150,13 @@ impl Queue {
         (self.stored, self.in_flight, self.leased, self.delayed, self.rewindable) = (0, 0, 0, 0, 0);
         (self.trashed, self.records, self.holes, self.group_bytes, self.redrive.lanes) = (0, 0, 0, 0, 0);
         let (mut timers, mut age_timers) = (Vec::new(), Vec::new());
-        // A change of attributes rarely moves a lane in these two tables, so they only get the differences.
-        let (mut ready, mut oldest) = (Vec::new(), Vec::new());
+        // A change of attributes rarely moves a lane in this table, so it only gets the differences.
+        let mut oldest = Vec::new();
         let holds_default = self.holds_default_lane();
         let mut lanes = std::mem::take(&mut self.lanes);
         for (id, lane) in lanes.iter_mut() {
             let may_lease = self.may_lease(lane) && !(holds_default && id == DEFAULT_LANE);
             let new = self.listing(id, lane, lane.is_ready(self.is_fifo()) && may_lease);
-            if lane.listing.rank != new.rank {
-                leave_line(&mut self.ready, id, lane);
-                ready.extend(new.rank.map(|rank| (rank, lane.ticket, id)));
-            }
             if lane.listing.oldest.ms() != new.oldest.ms() {
                 relist(&mut self.oldest, &mut lane.listing.oldest.ms(), None, |sent_ms| (sent_ms, id));
                 oldest.extend(new.oldest.ms().map(|sent_ms| (sent_ms, id)));
@@ -175,8 +172,16 @@ impl Queue {
         self.lanes = lanes;
         self.timers = BTreeSet::from_iter(timers);
         self.age_timers = BTreeSet::from_iter(age_timers);
-        self.ready.append(&mut BTreeSet::from_iter(ready));
         self.oldest.append(&mut BTreeSet::from_iter(oldest));
+        self.index_ready();
+    }
+
+    /// Follows the rules of engine version 6 from now on. They change the tables only where messages are in flight.
+    pub(crate) fn begin_version_6(&mut self) {
+        self.is_at_version_6 = true;
+        if self.in_flight > 0 {
+            self.index_all();
+        }
     }
 
     /// Adds a lane to the sums and the small tables.
@@ -220,11 +225,6 @@ impl Queue {
             self.delayed += u64::from(matches!(record.state, State::Delayed { .. }));
         }
     }
-}
-
-/// Takes a lane out of the table of those that are ready.
-fn leave_line(ready: &mut BTreeSet<ReadyKey>, id: LaneId, lane: &mut Lane) {
-    relist(ready, &mut lane.listing.rank, None, |rank| (rank, lane.ticket, id));
 }
 
 /// Moves something in a table from the place where it is `listed` to a `new` one; None: it is not in the table.

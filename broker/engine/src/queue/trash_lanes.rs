@@ -133,15 +133,7 @@ impl Queue {
 
     /// Whether the untouched messages of a lane must not age now. In a FIFO group they would reach the trash before the one in flight.
     pub(super) fn holds_ages(&self, lane: &Lane) -> bool {
-        let waits_for_leases = self.has_trash_lanes && !faults::is_active(Fault::LeasedGroupAges);
+        let waits_for_leases = self.is_at_version_6 && !faults::is_active(Fault::LeasedGroupAges);
         self.is_fifo() && (lane.is_held_up() || waits_for_leases && lane.records.in_flight() > 0)
-    }
-
-    /// Follows the rules of engine version 6 from now on.
-    pub(crate) fn begin_trash_lanes(&mut self) {
-        self.has_trash_lanes = true;
-        if self.is_fifo() && self.in_flight > 0 {
-            self.index_all();
-        }
     }
 }

@@ -63,7 +63,7 @@ impl Shard {
         if known.is_none() {
             // A purge: the old epoch becomes remains, and the new one begins empty.
             let mut queue = Queue::new(epoch, attributes.clone());
-            queue.has_trash_lanes = self.engine.has_takes();
+            queue.is_at_version_6 = self.engine.has_takes();
             self.on_queue(id, &Pages::default(), |purged, context| {
                 purged.count_all_removed(RemovalCause::Purged, context);
             });

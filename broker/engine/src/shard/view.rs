@@ -26,6 +26,10 @@ pub struct Counts {
     /// [`RUNS_MAX`](crate::limits::RUNS_MAX), and for a moment after that message has gone. It may be later if the message came to stand
     /// behind a newer one before engine version 6.
     pub oldest_ms: Option<u64>,
+    /// Since when the longest-waiting message could be received, also if it is leased now. None: all wait for a delay or a backoff, or behind
+    /// a delay of their FIFO group. The stamp may be later, because it is rounded up and only the heads of some lanes are examined. A message
+    /// that was stored before engine version 6 may count from its send.
+    pub waiting_since_ms: Option<u64>,
     /// Seconds within which consumers finish 99 % of the messages, where they finish more than 1 % after the lease has ended. Known
     /// only of the last half hour to hour before the newest entry, and only of what this replica applied since its start.
     pub late_work_s: Option<u32>,
@@ -89,6 +93,7 @@ impl Counts {
             rewindable: self.rewindable + other.rewindable,
             bytes: self.bytes + other.bytes,
             oldest_ms: [self.oldest_ms, other.oldest_ms].into_iter().flatten().min(),
+            waiting_since_ms: self.waiting_since_ms.into_iter().chain(other.waiting_since_ms).min(),
             late_work_s: self.late_work_s.max(other.late_work_s),
         }
     }
@@ -123,6 +128,23 @@ impl Shard {
     /// What a receive at `stamp_ms` would get first; None: it would find nothing.
     pub fn next(&self, queue: QueueId, stamp_ms: u64) -> Option<Next> {
         self.queues.get(&queue)?.next(stamp_ms)
+    }
+
+    /// The [`receives_per_second`](crate::attributes::QueueSettings::receives_per_second) in force. [`Shard::next`] and [`Shard::available`]
+    /// ignore it, because time refills the bucket without an entry in the log.
+    pub fn receive_rate(&self, queue: QueueId) -> Option<u32> {
+        self.queues.get(&queue)?.receive_rate()
+    }
+
+    /// How many messages the rate allows a receive at `stamp_ms`; `u64::MAX` without a rate.
+    pub fn tokens(&self, queue: QueueId, stamp_ms: u64) -> u64 {
+        self.queues.get(&queue).map_or(u64::MAX, |queue| queue.tokens(stamp_ms.max(self.stamp_ms)))
+    }
+
+    /// The stamp from which the rate allows a message, which may have passed; None without a rate. No wake-up announces it.
+    pub fn next_token_ms(&self, queue: QueueId) -> Option<u64> {
+        let queue = self.queues.get(&queue)?;
+        Some(queue.bucket(self.stamp_ms).due_ms(queue.receive_rate()?, 1))
     }
 
     /// The [`Next::rank`] that is left when receives have taken so many messages, about: delayed ones may count as ready.
@@ -171,19 +193,28 @@ impl Shard {
 
     /// How many messages of a queue are in which state. Those that an undo is returning to it count too.
     pub fn counts(&self, queue: QueueId) -> Option<Counts> {
-        let own = self.counts_of(self.queues.get(&queue)?);
-        Some(self.returning_to(queue).fold(own, |sum, epoch| sum.plus(&self.counts_of(epoch))))
+        let own = self.queues.get(&queue)?;
+        let all =
+            self.returning_to(queue).fold(self.counts_of(own), |sum, epoch| sum.plus(&self.counts_of(epoch)));
+        // No receive can get a message before it has returned.
+        Some(Counts { waiting_since_ms: own.waiting_since_ms(self.stamp_ms), ..all })
+    }
+
+    /// [`Counts::active`], without the search for the longest wait.
+    pub fn active(&self, queue: QueueId) -> u64 {
+        self.queues.get(&queue).into_iter().chain(self.returning_to(queue)).map(Queue::active).sum()
     }
 
     fn counts_of(&self, queue: &Queue) -> Counts {
         let (stored, in_flight, delayed) = queue.counts();
         Counts {
-            active: stored - in_flight - delayed,
+            active: queue.active(),
             in_flight,
             delayed,
             rewindable: queue.rewindable(),
             bytes: queue.stored_bytes(),
             oldest_ms: if stored == 0 { None } else { queue.oldest_ms() },
+            waiting_since_ms: None,
             late_work_s: queue.late_work_s(self.stamp_ms),
         }
     }

@@ -78,3 +78,26 @@ fn the_plan_outlives_a_restart() {
     catalogue.export().iter().for_each(|(key, row)| restored.restore(key, row).unwrap());
     assert_eq!(order(&mut restored, "abcabc", SHARDS_MAX), plan);
 }
+
+#[test]
+fn a_layout_foretells_what_each_member_copies() {
+    for (before, after, factor, shards) in
+        [("   ", "     ", 3, 7), ("     ", "    ", 3, 5), ("aabbc", "aabbc", 5, 5), ("aab", "aabc", 3, 9)]
+    {
+        let mut catalogue = Catalogue::default();
+        let old = order(&mut catalogue, before, 5);
+        let layout = catalogue.layout();
+        order(&mut catalogue, after, 5);
+        catalogue.apply(&CatalogueCommand::SetReplicationFactor(factor), 0).0.unwrap();
+        let new = order(&mut catalogue, after, shards);
+
+        let members = Vec::from_iter(catalogue.members().map(|seat| seat.member.clone()));
+        let copied = |member: &Member| {
+            let is_gained = |at: &usize| new[*at].contains(&member.slot) && !old[*at].contains(&member.slot);
+            Vec::from_iter((0..5).filter(is_gained))
+        };
+        let expected = Vec::from_iter(members.iter().map(copied));
+        assert!(expected.iter().any(|shards| !shards.is_empty()), "{before:?} to {after:?}");
+        assert_eq!(layout.copies_after(&members, Some(factor), Some(shards)), expected);
+    }
+}

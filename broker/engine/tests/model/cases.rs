@@ -15,13 +15,16 @@ use crate::model::world::World;
 
 mod attempts;
 mod behind;
+mod fairness;
 mod holes;
 mod ledgers;
 mod lineages;
 mod order;
+mod rates;
 mod returns;
 mod takes;
 mod version_2;
+mod waits;
 
 const PLAIN: usize = 0;
 const SOURCE: usize = 1;

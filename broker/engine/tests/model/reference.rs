@@ -9,6 +9,7 @@ mod follow;
 mod handles;
 mod ledger;
 mod operator;
+mod rate;
 mod receive;
 mod send;
 mod take;
@@ -51,6 +52,10 @@ impl Line {
     /// The line in another queue.
     fn kept(self) -> Self {
         if matches!(self, Self::Group(_) | Self::Urgent(_)) { self } else { Self::Ungrouped }
+    }
+
+    fn group(&self) -> Option<&str> {
+        if let Self::Group(name) = self { Some(name) } else { None }
     }
 
     fn priority(&self) -> u8 {
@@ -178,6 +183,8 @@ struct Queue {
     /// Whether so many leases ended at once that messages changed their places.
     was_crowded: bool,
     seen: Vec<(u128, u64, BodyRef)>,
+    /// When each message was handed out, since the present rate has been in force.
+    delivered_ms: Vec<u64>,
     /// Receives that can be repeated.
     attempts: Vec<Attempt>,
     /// Deliveries that messages of this queue followed, each with their content, and when that is forgotten.

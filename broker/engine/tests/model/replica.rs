@@ -163,6 +163,7 @@ pub(crate) fn assert_same(one: &Shard, other: &Shard) {
         |shard: &Shard, queue| shard.counts(queue).map(|counts| Counts { late_work_s: None, ..counts });
     for queue in one.queues() {
         assert_eq!(counts(one, queue), counts(other, queue));
+        assert_eq!(one.next(queue, one.stamp_ms()), other.next(queue, other.stamp_ms()));
     }
     let (one, other) = (one.export(), other.export());
     for (one, other) in one.iter().zip(&other) {

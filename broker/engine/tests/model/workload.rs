@@ -392,6 +392,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
     let max_in_flight = prop_oneof![1_u32..20, Just(120_000_u32), Just(120_000)];
     let max_delayed = prop_oneof![1_u32..20, Just(20_000_u32), Just(20_000)];
     let group_max_in_flight = prop_oneof![1 => Just(None), 1 => (1_u32..4).prop_map(Some)];
+    let rate = prop::option::weighted(0.1, prop_oneof![Just(1_u32), Just(25), Just(400)]);
     let by_count = (1_u32..4).prop_map(DeadLetterRule::MaxReceiveCount);
     let by_age = (30_u32..500).prop_map(DeadLetterRule::MaxTimeToLiveSeconds);
     let rewind_seconds = prop_oneof![2 => Just(0_u32), 1 => Just(20), 3 => Just(60)];
@@ -404,7 +405,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
         1_u32..60,
         retention_seconds,
         max_messages,
-        (max_in_flight, group_max_in_flight),
+        (max_in_flight, group_max_in_flight, rate),
         max_delayed,
         (rule, backoff),
     )
@@ -414,7 +415,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
                 visibility,
                 retention_seconds,
                 max_messages,
-                (max_in_flight, group_max_in_flight),
+                (max_in_flight, group_max_in_flight, receives_per_second),
                 max_delayed,
                 (rule, retry_backoff),
             )| {
@@ -429,6 +430,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
                         rewind_seconds: if is_fifo(slot) { 0 } else { rewind_seconds },
                         max_messages,
                         max_in_flight,
+                        receives_per_second,
                         groups: group_max_in_flight
                             .filter(|_| !is_fifo(slot))
                             .map(|max_in_flight| GroupLimits { max_in_flight }),

@@ -1,11 +1,12 @@
 //! Checks a value by the schema that the cluster checks it by, so that there is one list of fields and bounds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
 use super::{API_VERSION, words};
+use crate::PROBLEMS_MAX;
 use crate::field::{FieldError, FieldPath, Step};
 
 /// A schema with its patterns compiled.
@@ -109,7 +110,13 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn refuse(&mut self, path: &FieldPath, problem: impl Into<String>, allowed: impl Into<String>) {
-        self.errors.push(FieldError { path: path.clone(), problem: problem.into(), allowed: allowed.into() });
+        if self.errors.len() < PROBLEMS_MAX {
+            self.errors.push(FieldError {
+                path: path.clone(),
+                problem: problem.into(),
+                allowed: allowed.into(),
+            });
+        }
     }
 
     fn value(&mut self, schema: &Value, value: &mut Value, path: &FieldPath) {
@@ -175,7 +182,8 @@ impl Walk<'_> {
             self.value(&schema["items"], item, &path.join(Step::Index(index)));
         }
         let Some(ids) = ids(schema, items) else { return };
-        if let Some(index) = (1..ids.len()).find(|&index| ids[..index].contains(&ids[index])) {
+        let mut seen = HashSet::new();
+        if let Some(index) = ids.iter().position(|id| !seen.insert(id)) {
             let problem = format!("{} stands in the list twice", words::listed(&ids[index]));
             self.refuse(&path.join(Step::Index(index)), problem, "each item once");
         }

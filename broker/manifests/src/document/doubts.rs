@@ -17,6 +17,8 @@ use crate::{PROBLEMS_MAX, Problem, Warning};
 const BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
 /// Operators of a filter policy that take no text.
 const TYPED_OPERATORS: [&str; 2] = ["exists", "numeric"];
+/// Characters of a key that a path repeats. Each value below the key has a copy of the path.
+const KEY_CHARS_MAX: usize = 256;
 static DIGITS: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"^[-+]?[0-9][0-9_]*(\.[0-9_]*)?$").expect("the pattern is a constant"));
 /// Large and small numbers as programs print them, such as Helm's `1e+06`. Nobody means these as text.
@@ -91,7 +93,7 @@ impl<'a> Doubts<'a> {
                 for field in
                     fields.iter().filter(|it| !(is_condition && TYPED_OPERATORS.contains(&&*it.name)))
                 {
-                    let path = path.join(Step::Key(field.name.to_string()));
+                    let path = path.join(Step::Key(format!("{:.KEY_CHARS_MAX$}", field.name)));
                     let key = field.span.of(&self.text);
                     if is_boolean(key) {
                         let problem = format!("kubectl reads the name {key} as true or false");

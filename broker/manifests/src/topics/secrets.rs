@@ -10,9 +10,9 @@ use crate::OBJECT_VALUES_MAX;
 use crate::document::Node;
 use crate::object::DEFAULT_NAMESPACE;
 
-/// The text values of Secrets, by namespace, name and key.
+/// The text values of Secrets, by namespace and name, and then by key.
 #[derive(Debug, Default)]
-pub(crate) struct Secrets(HashMap<[String; 3], Secret>);
+pub(crate) struct Secrets(HashMap<[String; 2], HashMap<String, Secret>>);
 
 impl Secrets {
     /// Moves the Secrets out of the documents of a file. They are not validated, because most are meant for other programs.
@@ -28,15 +28,16 @@ impl Secrets {
             let encoded = entries("data").filter_map(|(key, value)| Some((key, decode(value.as_str()?)?)));
             let plain =
                 entries("stringData").filter_map(|(key, value)| Some((key, value.as_str()?.to_owned())));
-            for (key, text) in encoded.chain(plain) {
-                self.0.insert([namespace, name, key].map(str::to_owned), Secret(text.trim().to_owned()));
-            }
+            let values =
+                encoded.chain(plain).map(|(key, text)| (key.clone(), Secret(text.trim().to_owned())));
+            self.0.entry([namespace, name].map(str::to_owned)).or_default().extend(values);
         }
     }
 
     pub(super) fn get(&self, namespace: &str, name: &str, key: &str) -> Option<Secret> {
         self.0
-            .get(&[namespace, name, key].map(str::to_owned))
+            .get(&[namespace, name].map(str::to_owned))?
+            .get(key)
             .filter(|Secret(text)| !text.is_empty())
             .cloned()
     }

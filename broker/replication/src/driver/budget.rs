@@ -1,20 +1,37 @@
 //! The memory budget for delays, message groups and deduplication ids. The node that takes a send or receive checks it, before the log.
+//!
+//! The queues themselves may take as much again: see [`cmq_model::memory`].
 
 mod tenants;
 
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::Catalogue;
 use cmq_engine::command::NewMessage;
 use cmq_engine::limits::{SHARED_LANES, tenant_share};
 use cmq_engine::outcome::Refusal;
 use cmq_engine::shard::{Admission, Shard};
 use cmq_engine::shared_lanes;
+use cmq_model::memory::{QueueMemory, limit_bytes};
 
-use super::Driver;
+use super::{Config, Driver};
 use crate::{GroupId, Token};
 
 pub(super) use tenants::TenantMemory;
 
+impl Config {
+    /// The shards that this node is started with, or those of the catalogue if its queues would not fit into more.
+    pub(crate) fn shards_that_fit(&self, catalogue: &Catalogue) -> u16 {
+        let fits = queue_memory(catalogue, self.state_bytes).check_growth(self.shards).is_ok();
+        if fits { self.shards } else { catalogue.shards() }
+    }
+}
+
 impl<T: Token> Driver<T> {
+    /// What the queues take even when they are empty, and what the smallest member has for them.
+    pub fn queue_memory(&self) -> QueueMemory {
+        self.catalogue().map(|catalogue| queue_memory(catalogue, self.state_budget())).unwrap_or_default()
+    }
+
     /// The smallest budget of all members, because each of them holds the state of every shard.
     pub(super) fn state_budget(&self) -> usize {
         self.shared.health.pulses().state_budgets().fold(self.shared.config.state_bytes, usize::min)
@@ -96,6 +113,14 @@ impl<T: Token> Driver<T> {
             self.tenant_memory = TenantMemory::measure(catalogue, bytes, now_ms);
         }
         self.tenant_memory.has_share_left(queue, budget)
+    }
+}
+
+fn queue_memory(catalogue: &Catalogue, state_bytes: usize) -> QueueMemory {
+    QueueMemory {
+        queues: catalogue.queues().size_hint().0 as u64,
+        shards: catalogue.shards(),
+        limit_bytes: limit_bytes(state_bytes as u64),
     }
 }
 

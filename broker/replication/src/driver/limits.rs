@@ -8,7 +8,7 @@ use cmq_engine::shard::Headroom;
 use super::Driver;
 use crate::Token;
 
-/// With less room in flight than this, a receive asks for no more messages than it has claimed. By the time that it is applied, sends
+/// With less room in flight or fewer tokens than this, a receive asks for no more messages than it has claimed. By the time that it is applied, sends
 /// and delays may have made more of them ready, and each shard would fill the same room.
 const LEASES_FEW: u64 = 10_000;
 
@@ -75,10 +75,9 @@ impl<T: Token> Driver<T> {
         let max = leases.clamp(1, wanted.into());
         // A FIFO group that is locked now may be free when the receive is done.
         let is_fifo = room.is_some_and(|room| room.is_fifo);
-        let counts = group.machine().shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
+        let active = group.machine().shard().filter(|_| is_fifo).map(|shard| shard.active(queue));
         let claimed = self.shared.receives.claims(queue, group.id()).map_or(0, |claimed| claimed.messages);
-        let left =
-            counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
+        let left = active.map_or_else(|| self.unclaimed(queue, at), |active| active.saturating_sub(claimed));
         let claim = left.clamp(1, max);
         let asked = if leases < LEASES_FEW { claim } else { max };
         (asked as u16, claim)
@@ -91,9 +90,10 @@ impl<T: Token> Driver<T> {
         (if leases < LEASES_FEW { claim as u16 } else { wanted }, claim)
     }
 
-    /// How many messages the next receive may ask for.
+    /// How many messages the next receive may ask for, by the limit in flight and by the rate.
     fn leases_left(&self, queue: QueueId, room: Option<&Headroom>) -> u64 {
-        room.map_or(u64::MAX, |room| room.leases.saturating_sub(self.shared.receives.claimed(queue)))
+        let allowed = room.map_or(u64::MAX, |room| room.leases).min(self.tokens(queue));
+        allowed.saturating_sub(self.shared.receives.claimed(queue))
     }
 
     /// Whether the next receive may ask for any.

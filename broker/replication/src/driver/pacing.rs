@@ -24,6 +24,7 @@ impl<T: Token> Driver<T> {
         let timers_ms = [
             (!shared.topology.is_alone() || waits).then_some(self.next_tick_ms),
             shared.receives.waiters().next_due_ms(),
+            self.throttles_wake_ms(),
             self.upgrade_wake_ms(),
             self.groups.iter().filter_map(Group::dispositions_due_ms).min(),
             shared.batch.flush_due_ms().filter(|_| !is_outstanding),

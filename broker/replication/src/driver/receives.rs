@@ -25,6 +25,8 @@ struct Candidate {
     is_claimed: bool,
     /// Of its next message; the most urgent has the least.
     rank: u8,
+    /// Of that message's group, where the queue has groups.
+    leases: u32,
     /// When that message was sent, or a random number.
     order: u64,
     /// Its place among the groups.
@@ -53,12 +55,13 @@ impl<T: Token> Driver<T> {
         repeating.or_else(|| self.choose_for_receive(waiter))
     }
 
-    /// The shard from which a receive takes next, of those that have something ready and a leader: the least [`Candidate`]. Of equals it
-    /// is the one whose message is the oldest; older ones that are delayed for days do not count. It is any of them where a long
-    /// backlog of one lane, or a message that always fails, would hold up others. One that repeats a receive which
-    /// is still on its way follows that.
+    /// The shard from which a receive takes next, of those that have something ready and a leader: the least [`Candidate`]. At equal
+    /// rank, the group with the fewest leases goes first. Without groups it is the shard whose message is the oldest; older ones that
+    /// are delayed for days do not count. It is any of the equals where a long backlog of one lane, or a message that always fails,
+    /// would hold up others. One that repeats a receive which is still on its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
-        let (queue, mut oldest, mut any, mut takes_turns) = (waiter.queue, None, None, false);
+        let (queue, mut oldest, mut any, mut fairest) = (waiter.queue, None, None, None);
+        let (mut takes_turns, mut has_groups) = (false, false);
         let first = |so_far: Option<Candidate>, other| Some(so_far.map_or(other, |best| best.min(other)));
         let followed = self.shared.receives.first_try(waiter);
         for at in 1..self.groups.len() {
@@ -82,14 +85,21 @@ impl<T: Token> Driver<T> {
                 holds_back: self.groups[at].holds_back_receives(&self.shared),
                 is_claimed: self.unclaimed(queue, at) == 0,
                 rank: self.unclaimed_rank(queue, at).unwrap_or(next.rank),
+                leases: 0,
                 order: sent_ms,
                 at,
             };
             oldest = first(oldest, candidate);
             any = first(any, Candidate { order: chance, ..candidate });
+            fairest = first(fairest, Candidate { leases: next.leases, order: chance, ..candidate });
             takes_turns |= next.takes_turns;
+            has_groups |= next.has_groups;
         }
-        let chosen = if takes_turns { any } else { oldest };
+        let chosen = match (has_groups, takes_turns) {
+            (true, _) => fairest,
+            (false, true) => any,
+            (false, false) => oldest,
+        };
         chosen.map(|chosen| chosen.at).filter(|_| self.has_leases_left(queue))
     }
 
@@ -167,6 +177,7 @@ impl<T: Token> Driver<T> {
             while let Some(waiter) = self.shared.receives.pop(queue) {
                 let Some(at) = self.offer(&waiter) else {
                     self.shared.receives.put_back(waiter);
+                    self.await_token(queue);
                     self.dismiss_if_removed(queue);
                     break;
                 };

@@ -2,8 +2,10 @@
 
 mod cluster;
 mod cold;
+mod fairness;
 mod limits;
 mod overlap;
+mod rates;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering::Relaxed;

@@ -103,13 +103,23 @@ impl<T: Token> Driver<T> {
                     || leaves && self.shared.topology.has_newer_members_than(group.machine())
             });
             let follows = count(&|group| group.raft().members().learners.contains(&node));
-            let holds = count(&|group| {
-                group.id() != GroupId::CATALOGUE
-                    && group.raft().has_member(node)
+            let count_shards = |is_so: &dyn Fn(&Group<T>) -> bool| {
+                count(&|group| group.id() != GroupId::CATALOGUE && is_so(group))
+            };
+            let shard_votes = count_shards(&|group| group.raft().has_vote(node));
+            // A new volume has the role of a holder from the start, but it has the bodies only when it has caught up.
+            let is_behind = self.node_status(node).is_none_or(|(pulse, _)| pulse.lags);
+            let awaits_copy = |group: &Group<T>| {
+                let is_present = |leader| !self.shared.health.pulses().is_away(leader, self.shared.now_ms());
+                is_behind && !group.raft().has_vote(node) && group.raft().leader().is_some_and(is_present)
+            };
+            let holds = count_shards(&|group| {
+                group.raft().has_member(node)
                     && group.raft().role(node) == Role::Holder
+                    && !awaits_copy(group)
             });
-            let fills = count(&|group| match group.raft().role(node) {
-                Role::Holder => false,
+            let fills = count_shards(&|group| match group.raft().role(node) {
+                Role::Holder => awaits_copy(group) && placement.holders(group.id()).contains(&node),
                 Role::Filling => group.raft().has_member(node),
                 Role::Witness => placement.holders(group.id()).contains(&node),
             });
@@ -123,6 +133,7 @@ impl<T: Token> Driver<T> {
             (seat.is_wanted || votes + follows > 0).then(|| Standing {
                 seat: seat.clone(),
                 votes,
+                shard_votes,
                 follows,
                 holds,
                 fills,

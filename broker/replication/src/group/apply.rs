@@ -187,7 +187,11 @@ impl<T: Token> Group<T> {
         let mut pages = Pages::default();
         let mut bodies = bodies.into_iter();
         for command in commands {
+            let (caller, throttled) = (callers.next(), self.throttled(command, stamp_ms));
             let (outcome, effects) = self.apply_command(command, stamp_ms, first, &mut pages, shared)?;
+            if let Some(throttled) = throttled {
+                self.debit(throttled, &outcome, caller.as_ref(), shared);
+            }
             shared.removals.applied(command);
             let rows = bodies.by_ref().take(command.bodies());
             if let Command::Send { queue, .. } | Command::CompleteAndSend { queue, .. } = command
@@ -208,7 +212,7 @@ impl<T: Token> Group<T> {
                 self.proposer.expired(shard, stamp_ms);
             }
             // Before the effects, which may let go of bodies that this very entry handed out.
-            if let Some(caller) = callers.next() {
+            if let Some(caller) = caller {
                 self.answer(caller, command, outcome, shared)?;
             }
             self.take_effects(effects, index, shared);
@@ -230,8 +234,7 @@ impl<T: Token> Group<T> {
 
     /// A body is worth its memory when it will be handed out soon.
     fn is_worth_caching(&self, queue: QueueId, shared: &Shared<T>) -> bool {
-        let counts = self.machine.shard().and_then(|shard| shard.counts(queue));
-        counts.is_some_and(|counts| counts.active <= shared.config.cached_backlog_max)
+        self.machine.shard().is_some_and(|shard| shard.active(queue) <= shared.config.cached_backlog_max)
     }
 
     fn apply_command(

@@ -89,7 +89,8 @@ impl KeyPrefix {
 
     /// What errors call the row of a body.
     pub fn body_name(self, body: BodyRef) -> String {
-        format!("body {} of entry {} of group {}", body.position, body.index, self.group.0)
+        let BodyRef { index, position } = body;
+        format!("body {position} of entry {index} of group {}", self.group.0)
     }
 
     /// A row of the state machine.

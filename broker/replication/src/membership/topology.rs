@@ -114,7 +114,7 @@ impl Topology {
     pub(crate) fn shards_due(&self, catalogue: &Catalogue, config: &Config) -> Option<u16> {
         let decides =
             config.is_meant_for(catalogue) && (config.members.is_empty() || !catalogue.is_founded());
-        let shards = if decides { self.shards.max(config.shards) } else { self.shards };
+        let shards = if decides { self.shards.max(config.shards_that_fit(catalogue)) } else { self.shards };
         (shards > catalogue.shards()).then_some(shards)
     }
 

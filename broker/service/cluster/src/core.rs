@@ -4,9 +4,10 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use cmq_engine::attributes::QueueId;
+use cmq_engine::attributes::{QueueId, QueueSettings};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueOutcome};
 use cmq_engine::codec::{Reader, Writer};
+use cmq_engine::version::RATE_SINCE;
 use cmq_replication::backup::NotNow;
 use cmq_replication::runtime::{NodeHandle, QueryError};
 use cmq_replication::{Reply, Request};
@@ -103,8 +104,19 @@ impl ClusterCore {
         tokio::try_join!(self.refresh(), shards).map(drop)
     }
 
+    /// Refuses the settings that a member could not read under the engine version in force.
+    pub async fn check_engine_knows(&self, settings: &QueueSettings) -> Result<(), ServiceError> {
+        if settings.receives_per_second.is_some() && !self.replica.catalogue_has_reached(RATE_SINCE).await? {
+            return Err(ServiceError::EngineWaits("receivesPerSecond"));
+        }
+        Ok(())
+    }
+
     /// Has a command applied to the catalogue. A refusal is part of the outcome.
     pub async fn apply_command(&self, command: CatalogueCommand) -> Result<CatalogueOutcome, ServiceError> {
+        if let CatalogueCommand::Put { attributes, .. } = &command {
+            self.check_engine_knows(&attributes.settings).await?;
+        }
         match self.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(outcome) => Ok(outcome),
             other => Err(failure(other)),

@@ -12,6 +12,7 @@ pub mod directory;
 pub mod grants;
 pub mod handle;
 pub mod members;
+mod memory;
 pub mod node;
 pub mod origin;
 mod place;

@@ -1,10 +1,15 @@
 //! Which brokers and how many shards the cluster has.
 
+mod fit;
+
 use cmq_engine::catalogue::{CatalogueCommand, Growth, MEMBERS_MAX, Member};
+use cmq_model::memory::QueueMemory;
 use cmq_replication::figures::Standing;
 
 use crate::types::ServiceError;
 use crate::{Cluster, run_to_end};
+
+pub use fit::Misfit;
 
 /// Who belongs to the cluster.
 #[derive(Debug, Default)]
@@ -17,15 +22,19 @@ pub struct Membership {
     pub is_degraded: bool,
     /// How many members store each message, where there are so many.
     pub replication_factor: u8,
+    /// What queues take of each member's memory.
+    pub queue_memory: Option<QueueMemory>,
 }
 
 impl Cluster<'_> {
     /// Wants these members and no others; each message stored by so many of them, one of
     /// [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS); and at least so many shards, up to
     /// [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). The groups go there by themselves after the answer; see [`Cluster::members`].
+    /// [`Cluster::fit`] says before whether they have the room.
     ///
     /// # Errors
-    /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.
+    /// A slot is named twice, no member with data would stay, most voters would change, the shards do not fit into memory, or the
+    /// broker cannot take the call now.
     pub async fn order(
         self,
         members: Vec<Member>,
@@ -41,6 +50,9 @@ impl Cluster<'_> {
             shards.map(|shards| CatalogueCommand::Grow(Growth::to(shards))),
         ];
         self.caller.check_has_no_scope()?;
+        if let Some(shards) = shards {
+            self.core.check_shards(shards).await?;
+        }
         let core = self.core.clone();
         let changes = async move {
             for command in commands.into_iter().flatten() {
@@ -64,6 +76,7 @@ impl Cluster<'_> {
             is_settled: members.is_settled,
             is_degraded: members.has_lost_voter,
             replication_factor: members.replication_factor.unwrap_or(0),
+            queue_memory: Some(self.core.replica.queue_memory().await?),
         })
     }
 }

@@ -5,12 +5,15 @@
 
 #![expect(clippy::disallowed_methods)]
 
+mod memory;
 mod places;
 mod queues;
 mod space;
 mod trash;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::shard::Shard;
@@ -22,6 +25,7 @@ use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::{GroupId, NodeId};
 use tokio::sync::Semaphore;
 
+pub use memory::Creation;
 pub use places::Holdings;
 pub use queues::{BlockedGroups, QueueReading};
 pub(crate) use space::{Space, VolumeReading};
@@ -38,6 +42,10 @@ pub struct Replica {
     node: NodeHandle,
     /// Queries that clients can cause in any number wait here, so that they leave places for metrics.
     client_queries: Semaphore,
+    /// How many [`Creation`]s there are.
+    creations: Arc<AtomicU64>,
+    /// See [`Replica::queues_max`].
+    queues_max: AtomicU64,
 }
 
 /// The members of the cluster.
@@ -64,7 +72,8 @@ impl Members {
 /// These look at the catalogue's header, or once at each group and member.
 impl Replica {
     pub(crate) fn new(node: NodeHandle) -> Self {
-        Self { node, client_queries: Semaphore::new(QUERIES_MAX / 4) }
+        let client_queries = Semaphore::new(QUERIES_MAX / 4);
+        Self { node, client_queries, creations: Arc::default(), queues_max: AtomicU64::new(u32::MAX.into()) }
     }
 
     /// The catalogue's engine version, and what a newer one waits for.

@@ -18,7 +18,7 @@ use cmq_replication::runtime::browse::LookedUp;
 use crate::origin::take_origin;
 use crate::walk::{BodyPart, SeenMessage};
 
-/// The counts of a queue, with the age of its oldest message at `now_ms`.
+/// The counts of a queue, with the age and the longest wait of its messages at `now_ms`.
 pub fn counts(counts: &Counts, now_ms: u64) -> admin::MessageCounts {
     admin::MessageCounts {
         ready: counts.active,
@@ -27,6 +27,7 @@ pub fn counts(counts: &Counts, now_ms: u64) -> admin::MessageCounts {
         rewindable: counts.rewindable,
         oldest_sent_ms: counts.oldest_ms,
         oldest_age_ms: counts.oldest_ms.map(|sent_ms| now_ms.saturating_sub(sent_ms)),
+        longest_wait_ms: counts.waiting_since_ms.map(|since_ms| now_ms.saturating_sub(since_ms)),
         late_work_seconds: counts.late_work_s,
     }
 }

@@ -97,6 +97,7 @@ impl Declarations<'_> {
         shown: Option<&[Loss]>,
     ) -> Result<ApplyResponse, ServiceError> {
         let mut plan = plan(wanted, &self.survey(wanted).await?, &|_| true);
+        plan.check_memory(self.core.cluster.replica.queue_memory().await?);
         let shown: Option<HashMap<_, _>> =
             shown.map(|losses| losses.iter().map(|loss| (loss.to_string(), loss.messages)).collect());
         let is_accepted = |loss: &Loss, needs_consent: bool| match &shown {

@@ -67,7 +67,7 @@ impl Monitor<'_> {
         }
         let (now_ms, _) = self.cluster().clock();
         let age_seconds = |counts: &Counts| {
-            counts.oldest_ms.map_or(0.0, |sent_ms| now_ms.saturating_sub(sent_ms) as f64 / 1_000.0)
+            counts.waiting_since_ms.map_or(0.0, |since_ms| now_ms.saturating_sub(since_ms) as f64 / 1_000.0)
         };
         all.oldest_age_seconds = age_seconds(&all.counts);
         let count = self.caller.directory.queue_count();

@@ -154,6 +154,7 @@ impl Queues<'_> {
             self.core.cluster.pass_on_undo_time().await?;
         }
         let _reserved = self.core.reserve_for_queue(&command)?;
+        let _creation = Box::pin(self.core.cluster.reserve_memory(&command)).await?;
         self.core.cluster.carry_out(command).await
     }
 

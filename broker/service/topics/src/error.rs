@@ -5,6 +5,7 @@ use cmq_engine::limits::{
     FAN_OUT_BYTES_MAX, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, SUBSCRIPTIONS_MAX, TOPIC_SUBSCRIPTIONS_MAX,
     TOPICS_MAX,
 };
+use cmq_model::memory::Shortfall;
 
 use crate::filter::FilterError;
 
@@ -36,6 +37,12 @@ pub enum TopicError {
         mib = FAN_OUT_BYTES_MAX >> 20
     )]
     TooManySubscriptions,
+    /// One more topic would not fit into the memory of the smallest member.
+    #[error(transparent)]
+    NoMemoryForTopic(Shortfall),
+    /// The same for a subscription.
+    #[error(transparent)]
+    NoMemoryForSubscription(Shortfall),
     /// An object owns it; the text names that object.
     #[error("it is declared by {0}; change that object, or its file, instead")]
     Declared(String),
@@ -105,7 +112,10 @@ impl TopicError {
                 Class::Denied
             }
             Self::TopicInUse(_) | Self::Declared(_) | Self::Immutable(_) => Class::Conflict,
-            Self::TooManyTopics | Self::TooManySubscriptions => Class::OverLimit,
+            Self::TooManyTopics
+            | Self::TooManySubscriptions
+            | Self::NoMemoryForTopic(_)
+            | Self::NoMemoryForSubscription(_) => Class::OverLimit,
         }
     }
 }

@@ -17,8 +17,8 @@ use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueId};
 use cmq_engine::head::{BESIDE_BYTES_MAX, MessageHead};
 use cmq_queues::send;
 use cmq_replication::Received;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
-use futures_util::{StreamExt, stream};
 use tokio::sync::watch;
 
 use crate::consumer::{Consumer, Lease, TRANSFER_MESSAGES_MAX};
@@ -26,7 +26,7 @@ use crate::copy::{MessageCopy, Source};
 use crate::deliver::retryable;
 use crate::faults::Fault;
 use crate::publication::{Original, sequence_number};
-use crate::publish::{Routed, sends_at_once};
+use crate::publish::{Routed, paced, sends_at_once};
 use crate::{CopySender, Job, Progress, Published, Topic, TopicCore, TopicError};
 
 /// Bytes of a record without its subscriptions, which other teams can add. A topic with messages this large has at most 256.
@@ -90,6 +90,7 @@ pub struct FifoGroup {
     waiting: Vec<(QueueId, usize)>,
     /// Whether a fan-out of engine version 2 may have delivered some of them.
     is_in_doubt: bool,
+    sends_at_once: usize,
 }
 
 impl FifoTopic {
@@ -106,7 +107,11 @@ impl FifoTopic {
     pub async fn receive(&self) -> Option<Vec<FifoGroup>> {
         let received = self.0.receive(TRANSFER_MESSAGES_MAX, true).await?;
         let groups = received.chunk_by(|one, next| one.delivery.id.lane == next.delivery.id.lane);
-        Some(groups.filter_map(|group| self.read(group)).collect())
+        let mut groups = Vec::from_iter(groups.filter_map(|group| self.read(group)));
+        // The groups of one receive are fanned out side by side, and so share the room for copies.
+        let at_once = sends_at_once(groups.iter().flat_map(|group| &group.messages));
+        groups.iter_mut().for_each(|group| group.sends_at_once = at_once);
+        Some(groups)
     }
 
     /// None: a message cannot be read. It stays, and holds up its group.
@@ -133,7 +138,7 @@ impl FifoTopic {
         let waiting = matched.into_iter().map(|subscription| (subscription, 0)).collect();
         let is_in_doubt =
             group.iter().any(|one| !Source::of(one).is_sequenced && one.delivery.receive_count > 1);
-        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting, is_in_doubt })
+        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting, is_in_doubt, sends_at_once: 1 })
     }
 
     /// Sends the group's messages to the subscriptions that lack them. Returns whether all have them now.
@@ -146,7 +151,7 @@ impl FifoTopic {
         let resume = |(subscription, done): (QueueId, usize)| async move {
             (subscription, done + self.deliver(subscription, &messages[done..], is_in_doubt).await)
         };
-        let sends = stream::iter(group.waiting.clone()).map(resume).buffer_unordered(sends_at_once(messages));
+        let sends = paced(group.waiting.clone(), group.sends_at_once, resume);
         group.waiting = self.0.renewing(&group.lease, sends.collect()).await;
         group.waiting.retain(|(_, done)| *done < messages.len());
         group.waiting.is_empty()

@@ -1,6 +1,6 @@
 //! Subscription filters: the tags and binding keys of CMQ, and the filter policies of SNS.
 //!
-//! Compiling a filter validates it. Matching cannot fail, and each condition takes time linear in the size of the message.
+//! Compiling a filter validates it. Matching cannot fail. All filters of a message share one [`Candidate`], which has its indexes.
 
 mod binding;
 mod candidate;

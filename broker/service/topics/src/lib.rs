@@ -60,6 +60,7 @@ mod job;
 mod labels;
 mod manage;
 mod matches;
+mod matching;
 mod memory;
 mod names;
 pub mod omission;

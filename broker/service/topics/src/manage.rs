@@ -11,8 +11,8 @@ use cmq_cluster::trail::Object;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::{failure, run_to_end};
 use cmq_engine::catalogue::{
-    CatalogueCommand, CatalogueRefusal, Creator, Labels, ObjectRef, QueueEntry, TopicCommand, TopicPut,
-    TopicRefusal,
+    CatalogueCommand, CatalogueRefusal, Creator, Labels, ObjectRef, PARKED_PREFIX, QueueEntry, TopicCommand,
+    TopicPut, TopicRefusal,
 };
 use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_queues::creators;
@@ -249,8 +249,27 @@ impl TopicCore {
         if command.label_bytes() > LABELS_BYTES_MAX {
             return Err(TopicError::TextsTooLong);
         }
+        // Parked copies are of a subscription that exists, which must keep working.
+        let creation = match &command {
+            TopicCommand::Put(put) if put.revision.is_none() && !put.name.starts_with(PARKED_PREFIX) => {
+                let refusal = match put.topic {
+                    None => TopicError::NoMemoryForTopic,
+                    Some(_) => TopicError::NoMemoryForSubscription,
+                };
+                Some(
+                    self.cluster
+                        .replica
+                        .reserve_queue()
+                        .await
+                        .map_err(ServiceError::from)?
+                        .map_err(refusal)?,
+                )
+            }
+            _ => None,
+        };
         let node = self.cluster.node.clone();
         let change = async move {
+            let _creation = creation;
             let (kind, name) = entry.split_once(':').unwrap_or_default();
             match node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
                 Reply::Catalogue(Ok(_)) => {

@@ -2,7 +2,7 @@
 //!
 //! Only the broker that takes a publish runs the filters. So each one counts in memory and tells its peers, which costs no write.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -70,10 +70,13 @@ impl TopicCore {
     ) {
         let (stored, now_ms) = ((0..routed.len()).filter(|at| outcomes[*at].is_ok()), self.cluster.clock().0);
         let all = stored.clone().count() as u64;
+        let mut misses: BTreeMap<QueueId, usize> = BTreeMap::new();
+        for (_, subscription) in missed.iter().filter(|(at, _)| outcomes[*at].is_ok()) {
+            *misses.entry(subscription.id).or_default() += 1;
+        }
         for subscription in subscriptions {
             let got = stored.clone().filter(|at| routed[*at].is_for(subscription));
-            let missed = missed.iter().filter(|(at, by)| by.id == subscription.id && outcomes[*at].is_ok());
-            let matched = (got.count() + missed.count()) as u64;
+            let matched = (got.count() + misses.get(&subscription.id).unwrap_or(&0)) as u64;
             subscription.activity.add_tally(Tally {
                 filter_hash: subscription.filter_hash(),
                 matched,

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use cmq_cluster::types::{MessageId, PublishId};
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
-use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
+use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue, MessageHead};
+use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_queues::send::content_id;
 use parking_lot::Mutex;
 
@@ -11,8 +12,11 @@ use crate::copy::{MessageCopy, Source};
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
 use crate::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicCore, TopicError};
 
-/// Bytes of a message up to which its envelope is surely small enough, however much of it JSON escapes.
-const SURELY_FITS_BYTES: usize = 64 << 10;
+/// What an envelope has beside the body and the attributes, at most. Its ARNs and links repeat texts from the labels of its
+/// subscription twice, and the rest is a few KiB.
+const ENVELOPE_BYTES_MAX: usize = 4 * LABELS_BYTES_MAX;
+/// What an attribute takes in an envelope beside its name, type and value.
+const ATTRIBUTE_LAYOUT_BYTES: usize = 64;
 
 /// A message to publish.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,6 +53,23 @@ impl Publication {
         body + self.attributes.iter().map(Attribute::size).sum::<usize>()
     }
 
+    /// Bytes that the largest body and the attributes take in an envelope, at most.
+    fn escaped_bytes(&self) -> usize {
+        let others = [&self.queue_body, &self.http_body, &self.https_body].into_iter().flatten();
+        let body = others.map(|body| escaped_bytes(body)).fold(escaped_bytes(&self.body), usize::max);
+        let attribute = |Attribute { name, data_type, value }: &Attribute| {
+            let value = match value {
+                AttributeValue::Text(text) => escaped_bytes(text.as_bytes()),
+                AttributeValue::Binary(bytes) => bytes.len().div_ceil(3) * 4,
+            };
+            ATTRIBUTE_LAYOUT_BYTES
+                + escaped_bytes(name.as_bytes())
+                + escaped_bytes(data_type.as_bytes())
+                + value
+        };
+        body + self.attributes.iter().map(attribute).sum::<usize>()
+    }
+
     pub(crate) fn has_body(&self) -> bool {
         !self.body.is_empty()
             || [&self.queue_body, &self.http_body, &self.https_body].iter().any(|own| own.is_some())
@@ -83,6 +104,18 @@ impl Publication {
     }
 }
 
+/// Bytes of a text in a JSON string, at most.
+fn escaped_bytes(text: &[u8]) -> usize {
+    // A byte that is no UTF-8 becomes a replacement character.
+    let beyond_ascii = if str::from_utf8(text).is_ok() { 0 } else { 2 };
+    let extra = |byte: &u8| -> u8 {
+        let is_short = matches!(byte, b'"' | b'\\' | b'\n' | b'\r' | b'\t');
+        if is_short { 1 } else { 5 * u8::from(*byte < b' ') + beyond_ascii * u8::from(!byte.is_ascii()) }
+    };
+    // The sum of so few fits a byte, and compilers make it a few vector instructions.
+    text.len() + text.chunks(32).map(|chunk| usize::from(chunk.iter().map(extra).sum::<u8>())).sum::<usize>()
+}
+
 /// A message that is published.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Published {
@@ -101,6 +134,8 @@ pub(crate) struct Original {
     pub(crate) message: Publication,
     /// That of the ARN which its publisher named, if any.
     pub(crate) region: Option<Box<str>>,
+    /// What its body and attributes take in an envelope, at most.
+    pub(crate) escaped_bytes: usize,
     timestamp_ms: u64,
     /// The message in the queue of a FIFO topic.
     source: Option<Source>,
@@ -117,7 +152,13 @@ impl Original {
         timestamp_ms: u64,
         source: Option<Source>,
     ) -> Self {
-        Self { id, message, region, timestamp_ms, source, may_sign: true, signatures: Mutex::default() }
+        let (escaped_bytes, signatures) = (message.escaped_bytes(), Mutex::default());
+        Self { id, message, region, escaped_bytes, timestamp_ms, source, may_sign: true, signatures }
+    }
+
+    /// Whether every copy is small enough for a queue, whatever its subscription.
+    pub(crate) fn surely_fits(&self) -> bool {
+        self.escaped_bytes + ENVELOPE_BYTES_MAX <= *MAX_MESSAGE_BYTES.end() as usize
     }
 
     /// For a message that the topic cannot vouch for.
@@ -155,7 +196,7 @@ impl Original {
             }
             // Only an envelope can keep all attributes of an unfit message until it is given up.
             Format::Raw | Format::Sns => {
-                let is_signed = topic.settings.fifo.is_none() && (!is_for_queue || topic.signs_for_queues());
+                let is_signed = is_signed(topic, &settings.target);
                 (MessageKind::Envelope, self.sns_envelope(topic, subscription, body, is_signed, core))
             }
             Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
@@ -167,16 +208,34 @@ impl Original {
         MessageCopy { head, source: self.source, ..MessageCopy::new(message) }
     }
 
-    /// Refuses a message whose copy no queue could store.
+    /// Makes the signature that the copy for a subscription needs, so that the fan-out finds it. Returns whether that was a further one:
+    /// most messages need a single one, but each subscription can name its own ARN for the topic.
+    pub(crate) fn sign_ahead(&self, topic: &Topic, subscription: &Subscription, core: &TopicCore) -> bool {
+        let (target, format) = (&subscription.settings.target, subscription.settings.format);
+        let has_envelope =
+            format == Format::Sns || format == Format::Raw && self.message.attributes.len() > ATTRIBUTES_MAX;
+        if !(has_envelope && is_signed(topic, target) && core.signer.has_key()) {
+            return false;
+        }
+        let arn = core.topic_arn_in_copy(subscription, &topic.name, self.region.as_deref());
+        if self.known_signature(&arn, self.message.body_for(target)).is_some() {
+            return false;
+        }
+        let before = self.signatures.lock().len();
+        self.render(topic, subscription, core);
+        before > 0 && self.signatures.lock().len() > before
+    }
+
+    /// Refuses a message whose copy no queue could store. Returns the bytes that it had to render to know.
     pub(crate) fn check_size(
         &self,
         topic: &Topic,
         subscription: &Subscription,
         core: &TopicCore,
-    ) -> Result<(), TopicError> {
+    ) -> Result<usize, TopicError> {
         // Another team's copy is parked if it is unfit, so its format fails no publish.
         if core.is_foreign(topic, subscription) {
-            return Ok(());
+            return Ok(0);
         }
         let settings = &subscription.settings;
         if settings.format == Format::Raw
@@ -185,11 +244,11 @@ impl Original {
         {
             return Err(TopicError::Invalid("raw delivery could put an empty message into a queue; give a text for default, or for each protocol".into()));
         }
-        if self.message.size() <= SURELY_FITS_BYTES {
-            return Ok(());
+        if self.surely_fits() {
+            return Ok(0);
         }
         let (size, limit) = (self.render(topic, subscription, core).size(), *MAX_MESSAGE_BYTES.end());
-        if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
+        if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(size) }
     }
 
     fn sns_envelope(
@@ -220,15 +279,18 @@ impl Original {
     }
 
     fn signature(&self, notification: &Notification<'_>, body: &Bytes, signer: &Signer) -> Option<Signature> {
-        let mut made = self.signatures.lock();
-        if let Some((.., signature)) =
-            made.iter().find(|(arn, of, _)| arn == notification.topic_arn && of == body)
-        {
-            return Some(signature.clone());
-        }
-        let signature = notification.sign(signer)?;
-        made.push((notification.topic_arn.into(), body.clone(), signature.clone()));
-        Some(signature)
+        self.known_signature(notification.topic_arn, body).or_else(|| {
+            let signature = notification.sign(signer)?;
+            self.signatures.lock().push((notification.topic_arn.into(), body.clone(), signature.clone()));
+            Some(signature)
+        })
+    }
+
+    fn known_signature(&self, topic_arn: &str, body: &[u8]) -> Option<Signature> {
+        // The addresses go first, because a thousand subscriptions would each compare the same megabyte with itself.
+        let is_same = |other: &[u8]| std::ptr::eq(other, body) || other == body;
+        let made = self.signatures.lock();
+        made.iter().find(|(arn, of, _)| arn == topic_arn && is_same(of)).map(|(.., it)| it.clone())
     }
 
     fn cmq_notification(&self, subscription: &Subscription, body: &[u8]) -> Bytes {
@@ -244,7 +306,27 @@ impl Original {
     }
 }
 
+/// Whether the SNS envelopes for a target have a signature, if the broker has a key.
+fn is_signed(topic: &Topic, target: &Target) -> bool {
+    topic.settings.fifo.is_none() && (!matches!(target, Target::Queue(_)) || topic.signs_for_queues())
+}
+
 /// Always twenty digits, so that the order as texts is that as numbers.
 pub(crate) fn sequence_number(message: MessageId) -> String {
     (10_u128.pow(19) + u128::from(message.0)).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_text_takes_more_in_json_than_its_bound() {
+        for byte in 0..=u8::MAX {
+            let text = [byte; 100];
+            let json = serde_json::to_string(&String::from_utf8_lossy(&text)).unwrap();
+            assert!(json.len() - 2 <= escaped_bytes(&text), "{byte}");
+        }
+        assert_eq!(escaped_bytes("é \"\u{1}".as_bytes()), 11);
+    }
 }

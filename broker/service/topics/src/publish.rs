@@ -1,24 +1,26 @@
 //! A publish: match, render, and store a copy for each subscription before the response.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use cmq_cluster::recording::CallerName;
 use cmq_cluster::types::{BATCH_MESSAGES_MAX, MessageId, PublishId, ServiceError};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
-use futures_util::{StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
+use tokio::task::yield_now;
 
 use crate::bounds::Intake;
 use crate::copy::Source;
 use crate::faults::Fault;
-use crate::filter::Candidate;
+use crate::matching::Matcher;
 use crate::publication::Original;
 use crate::validate::require;
 use crate::{CopySender, Publication, Published, Subscription, Topic, TopicError, Topics, traced};
 
 /// Sends of one fan-out that are on their way at once.
 const SENDS_AT_ONCE: usize = 256;
-/// Bytes of the messages in them, about.
+/// Bytes of the copies in them, about. They are rendered without a pause.
 const BYTES_AT_ONCE: usize = 4 << 20;
 /// What a copy takes beside its message, about.
 const COPY_BYTES: usize = 512;
@@ -114,9 +116,15 @@ impl Publisher {
         let (core, caller) = (&self.sender.core, self.caller.as_ref());
         core.queues.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
         let (mut routed, mut missed) = (Vec::new(), Vec::new());
-        for (at, message) in messages.into_iter().enumerate() {
-            let original = self.original(message)?;
-            let subscriptions = self.matching(&original, |subscription| missed.push((at, subscription)))?;
+        let originals: Vec<_> = messages.into_iter().map(|it| self.original(it)).collect::<Result<_, _>>()?;
+        let mut matcher =
+            Matcher::new(core, &self.topic, self.subscriptions.iter().chain(&self.revoked), &originals);
+        for (at, original) in originals.into_iter().enumerate() {
+            let receivers = matcher.receivers(&original, &self.subscriptions).await?;
+            let mut subscriptions = Vec::from_iter(receivers.iter().map(|subscription| subscription.id));
+            subscriptions.sort_unstable();
+            let missers = matcher.missers(&original, &self.revoked).await?;
+            missed.extend(missers.into_iter().map(|subscription| (at, subscription)));
             routed.push(Routed { original, subscriptions });
         }
         let notes = core.cluster.notes(caller, self.topic.id);
@@ -152,7 +160,7 @@ impl Publisher {
                 if intake == Intake::Refused {
                     return Err(self.sender.core.blocked_by(&self.topic, subscription));
                 }
-                routed.subscriptions.retain(|id| *id != subscription.id);
+                routed.subscriptions.remove(routed.subscriptions.partition_point(|id| *id < subscription.id));
                 missed.push((at, &**subscription));
             }
         }
@@ -173,25 +181,6 @@ impl Publisher {
             self.sender.core.cluster.clock().0,
             source,
         ))
-    }
-
-    /// The subscriptions that get a message. `miss` is told of the revoked ones that match it.
-    fn matching<'a>(
-        &'a self,
-        original: &Original,
-        miss: impl FnMut(&'a Subscription),
-    ) -> Result<Vec<QueueId>, TopicError> {
-        let Publication { body, attributes, tags, routing_key, .. } = &original.message;
-        let candidate = Candidate::new(body, attributes, tags, routing_key);
-        let mut ids = Vec::new();
-        for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
-        {
-            original.check_size(&self.topic, subscription, &self.sender.core)?;
-            ids.push(subscription.id);
-        }
-        self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);
-        ids.sort_unstable();
-        Ok(ids)
     }
 
     fn check(&self, message: &Publication) -> Result<(), TopicError> {
@@ -233,7 +222,7 @@ impl Publisher {
             })
         };
         let mut outcomes = Vec::from_iter(routed.iter().map(published));
-        let mut sends = stream::iter(sends).map(send).buffer_unordered(sends_at_once(routed));
+        let mut sends = pin!(paced(sends, sends_at_once(routed), send));
         while let Some((result, matched)) = sends.next().await {
             if let Err(error) = result {
                 matched.into_iter().for_each(|at| outcomes[at] = Err(error.clone()));
@@ -269,7 +258,24 @@ fn runs(messages: &[Routed]) -> Vec<std::ops::Range<usize>> {
 }
 
 /// How many sends with copies of these messages may be on their way at once.
-pub(crate) fn sends_at_once(messages: &[Routed]) -> usize {
-    let bytes: usize = messages.iter().map(|routed| routed.original.message.size() + COPY_BYTES).sum();
+pub(crate) fn sends_at_once<'a>(messages: impl IntoIterator<Item = &'a Routed>) -> usize {
+    let bytes: usize = messages.into_iter().map(|routed| routed.original.escaped_bytes + COPY_BYTES).sum();
     (BYTES_AT_ONCE / bytes.max(1)).clamp(1, SENDS_AT_ONCE)
+}
+
+/// Runs `at_once` sends at a time, and yields their outcomes in any order.
+///
+/// Large copies may be stored as fast as the next ones are rendered, and the task would then never wait. So it lets others run after each.
+pub(crate) fn paced<T, F: Future>(
+    sends: Vec<T>,
+    at_once: usize,
+    send: impl FnMut(T) -> F,
+) -> impl Stream<Item = F::Output> {
+    let is_large = at_once < SENDS_AT_ONCE && at_once < sends.len();
+    stream::iter(sends).map(send).buffer_unordered(at_once).then(move |outcome| async move {
+        if is_large {
+            yield_now().await;
+        }
+        outcome
+    })
 }

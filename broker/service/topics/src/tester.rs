@@ -4,6 +4,7 @@ use cmq_admin::triage::FilterResult;
 
 use crate::bounds::Intake;
 use crate::filter::{Candidate, Filter};
+use crate::matching::{TURN_STEPS_MAX, take_turn};
 use crate::{MessageFilter, Publication, Subscription, Topic, TopicCore, TopicError, Topics, validate};
 
 impl Topics<'_> {
@@ -11,7 +12,7 @@ impl Topics<'_> {
     ///
     /// # Errors
     /// The message is too large for the topic, or `filter` is invalid.
-    pub fn test_filters(
+    pub async fn test_filters(
         self,
         topic: &Topic,
         message: &Publication,
@@ -22,23 +23,35 @@ impl Topics<'_> {
             return Err(TopicError::MessageTooLarge { size, limit });
         }
         let candidate =
-            Candidate::new(&message.body, &message.attributes, &message.tags, &message.routing_key);
-        let test = |filter: &Filter| FilterResult {
-            matches: filter.matches(&candidate),
-            failed: filter.failed_conditions(&candidate),
-            ..FilterResult::default()
-        };
+            || Candidate::new(&message.body, &message.attributes, &message.tags, &message.routing_key);
         if let Some(filter) = filter {
-            return Ok(vec![test(&validate::compile(filter)?)]);
+            let filter = validate::compile(filter)?;
+            return Ok(vec![take_turn(topic, message, || test(&filter, &candidate())).await]);
         }
-        let results = self.visible_subscriptions(topic).into_iter().map(|subscription| FilterResult {
-            subscription: Some(subscription.name.clone()),
-            alias: self.core.index.alias_of(&subscription),
-            obstacle: self.core.delivery_obstacle(topic, &subscription).map(Into::into),
-            ..test(subscription.filter())
-        });
-        Ok(results.collect())
+        let (subscriptions, mut results) = (self.visible_subscriptions(topic), Vec::new());
+        while results.len() < subscriptions.len() {
+            let turn = || {
+                let candidate = candidate();
+                while candidate.steps() < TURN_STEPS_MAX
+                    && let Some(subscription) = subscriptions.get(results.len())
+                {
+                    results.push(FilterResult {
+                        subscription: Some(subscription.name.clone()),
+                        alias: self.core.index.alias_of(subscription),
+                        obstacle: self.core.delivery_obstacle(topic, subscription).map(Into::into),
+                        ..test(subscription.filter(), &candidate)
+                    });
+                }
+            };
+            take_turn(topic, message, turn).await;
+        }
+        Ok(results)
     }
+}
+
+fn test(filter: &Filter, candidate: &Candidate<'_>) -> FilterResult {
+    let (matches, failed) = (filter.matches(candidate), filter.failed_conditions(candidate));
+    FilterResult { matches, failed, ..FilterResult::default() }
 }
 
 impl TopicCore {

@@ -1,5 +1,6 @@
 //! What topics tell the message trace. A copy has another id than its publish, and only these notes connect the two.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cmq_cluster::origin::take_origin;
@@ -30,7 +31,7 @@ pub(crate) fn published(
         let (publish, number) = (Some(id), routed.subscriptions.len() as u64);
         notes.add([Record { publish, number, text: &text, ..notes.by_caller(kind) }]);
         if outcome.is_ok() {
-            let missing = Vec::from_iter(missed.iter().filter(|(of, _)| *of == at).map(|(_, it)| it.id));
+            let missing = BTreeSet::from_iter(missed.iter().filter(|(of, _)| *of == at).map(|(_, it)| it.id));
             let filtered = subscriptions.iter().filter(|it| !routed.is_for(it) && !missing.contains(&it.id));
             let left_out = filtered
                 .map(|it| (it.id, Kind::FilteredOut))

@@ -15,7 +15,7 @@ const FULL: &[&str] = &[
      deadLetter: {queueRef: {name: dead}, maxReceiveCount: 3}, maxDelayed: 9, maxInFlight: 9, maxMessageBytes: 2048, \
      maxMessages: 1000000, pollingWaitSeconds: 9, retryBackoff: {minSeconds: 1, maxSeconds: 9}, \
      visibilityTimeoutSeconds: 900, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
-    "Queue dead paused: true, trace: true, delaySeconds: 1, groups: {maxInFlight: 1}",
+    "Queue dead paused: true, trace: true, delaySeconds: 1, groups: {maxInFlight: 1}, receivesPerSecond: 9",
     "Queue timed schedules: [{name: a, cron: '0 0 29 2 *', timeZone: Asia/Tokyo, body: b, startingDeadlineSeconds: 60, suspend: true}]",
     "Queue slow deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 300}",
     "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
@@ -58,7 +58,11 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
     ),
     ("Queue", Verdict::Harmless, "delaySeconds fifo/contentBasedDeduplication groups paused trace"),
     ("Queue", Verdict::Harmless, "maxDelayed maxInFlight maxMessageBytes maxMessages pollingWaitSeconds"),
-    ("Queue", Verdict::Harmless, "retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds"),
+    (
+        "Queue",
+        Verdict::Harmless,
+        "receivesPerSecond retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds",
+    ),
     ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
     ("Topic", Verdict::NeedsConsent, "fifo/deduplicationScope whenBacklogFull"),
     ("Topic", Verdict::Revokes, "grants grants/0/namespace publishers"),

@@ -15,7 +15,7 @@ use crate::history::{Action, History, KnownQueue, QueueNumber};
 use crate::plan::{Plan, pick};
 use handles::Handles;
 
-pub(crate) use queues::{population, queue};
+pub(crate) use queues::{population, queue, with_rate};
 
 /// All clients of a broker. They share what they know, as clients of one application do.
 #[derive(Debug)]

@@ -76,6 +76,11 @@ impl KnownQueue {
         self.is_fifo() || self.attributes.settings.groups.is_some()
     }
 
+    /// Its `receivesPerSecond`.
+    pub fn receive_rate(&self) -> Option<u32> {
+        self.attributes.settings.receives_per_second
+    }
+
     /// Whether it was closed, and not deleted yet.
     pub fn is_closing(&self) -> bool {
         self.goes_empty() && self.withdrawn_us.is_some() && !self.is_removed
@@ -132,6 +137,12 @@ pub struct SentMessage {
     pub bytes: u32,
     /// Which ones come first.
     pub priority: u8,
+}
+
+impl SentMessage {
+    /// The smallest one.
+    pub(crate) const PLAIN: Self =
+        Self { group: None, deduplication: None, delay_ms: None, bytes: BODY_BYTES_MIN, priority: 0 };
 }
 
 /// A handle that a client uses.
@@ -353,6 +364,8 @@ pub(crate) struct Observations {
     pub(crate) without_deaths: Option<QueueNumber>,
     /// Whether a shard came to have trash lanes. They take what would have gone to the rewind history by a removal.
     pub(crate) has_trash_lanes: bool,
+    /// Receives that ended empty while their node had no token for them.
+    pub(crate) throttled: BTreeSet<OperationId>,
 }
 
 impl History {

@@ -174,7 +174,7 @@ impl Plan {
         let entropy = (rng.u128(1..), [rng.u8(..); 32]);
         let mut config =
             Config { node, entropy, engines: 1..=engine, seed: rng.u64(1..), ..self.config.clone() };
-        if self.seed.is_multiple_of(7) {
+        if self.has_little_memory() {
             // Small, and different for each node: replicas must stay alike all the same.
             config.state_bytes = rng.usize(10_000..40_000);
         }
@@ -182,6 +182,33 @@ impl Plan {
             config.founders = vec![node];
         }
         config
+    }
+
+    /// Whether the memory for the state is so small that sends reach its budget.
+    pub(crate) fn has_little_memory(&self) -> bool {
+        self.seed.is_multiple_of(7)
+    }
+
+    /// Whether all nodes begin with an older program.
+    pub(crate) fn begins_old(&self) -> bool {
+        self.seed.is_multiple_of(3)
+    }
+
+    /// Whether the newest engine version is in force from the start.
+    pub fn has_newest_engine(&self) -> bool {
+        !self.begins_old() && !self.has_upgrade
+    }
+
+    /// The `receivesPerSecond` of the queues that have one, in about one run of nine. A bulk needs the highest, or its drain would take long.
+    pub fn receive_rate(&self) -> Option<u32> {
+        let rate = if self.has_bulk { 50 } else { [2, 5, 10, 25, 50][(self.seed / 8 % 5) as usize] };
+        (self.has_newest_engine() && matches!(self.seed % 8, 4 | 5)).then_some(rate)
+    }
+
+    /// Whether a commit takes much less than the tenth of a second for which a token bucket has tokens.
+    pub(crate) fn has_quick_commits(&self) -> bool {
+        let has_good_link = self.link.delay_us.1 <= 2_000 && self.link.loss < 0.01;
+        (has_good_link || self.machines == 1) && self.sync_us.1 <= 2_000 && self.iops_limit().is_none()
     }
 
     /// Whether members come and go.
@@ -229,6 +256,8 @@ impl Plan {
             Fault::OneWordStops => has(Blow::WrongState),
             Fault::EngineRaisedEarly | Fault::EngineForgotten => self.has_upgrade,
             Fault::RedriveLoses | Fault::RedrivesForgotten => self.has_redrives,
+            Fault::LeasesIgnored | Fault::DelayCountsAsWaiting => self.has_newest_engine(),
+            Fault::RateIgnored => self.receive_rate().is_some(),
             _ => true,
         }
     }

@@ -186,6 +186,8 @@ kinds! {
         MemoryFull => "send beyond the memory budget",
         /// A long poll got a message that came after it.
         LongPoll => "long poll served",
+        /// A receive ended empty because of the rate of its queue.
+        Throttled => "receive held back by a rate",
         /// A send that was surely not done.
         NotDone => "send surely not done",
         /// An operation whose outcome nobody knows.

@@ -5,6 +5,7 @@
 
 mod absence;
 mod calls;
+mod deliveries;
 mod ending;
 mod fairness;
 mod faults;
@@ -17,6 +18,7 @@ mod operator;
 mod output;
 mod pacing;
 mod process;
+mod rates;
 mod replicas;
 mod request;
 mod rollback;
@@ -36,7 +38,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::{GroupId, Input, NodeId, PeerMessage, Received};
 use fastrand::Rng;
 
-use crate::clients::{Clients, population};
+use crate::clients::{Clients, population, with_rate};
 use crate::finding::{Finding, Verdict};
 use crate::history::{History, Observations, OperationId, QueueNumber};
 use crate::network::Network;
@@ -162,6 +164,7 @@ pub(crate) struct World {
     ledgers: ledgers::Ledgers,
     forwards: forwards::Forwards,
     traces: traces::Traces,
+    waits: deliveries::ReportedWaits,
     /// What was true when a call came that is not answered yet.
     arrivals: BTreeMap<OperationId, freshness::Arrival>,
     /// The node that is away while all others are well, and since when.
@@ -197,7 +200,9 @@ impl World {
         let clients = Clients::new(rng.fork(), &plan);
         let has_floors = (1..=plan.machines).all(|id| upgrade::first_engine(id, &plan) >= LEDGER_SINCE)
             && !plan.has_upgrade;
-        let history = History { queues: population(&mut rng, has_floors), ..History::default() };
+        let mut history = History { queues: population(&mut rng, has_floors), ..History::default() };
+        let is_fifo = !plan.seed.is_multiple_of(2);
+        history.queues.extend(plan.receive_rate().map(|rate| with_rate("rated", is_fifo, rate, 3)));
         let nodes = (1..=plan.machines).map(|id| Node::new(id, &plan, &mut rng)).collect();
         let silence_at = plan.silence_ms.map(|_| rng.u64(plan.operations / 3..plan.operations * 2 / 3));
         Self {
@@ -233,6 +238,7 @@ impl World {
             ledgers: ledgers::Ledgers::default(),
             forwards: forwards::Forwards::default(),
             traces: traces::Traces::default(),
+            waits: deliveries::ReportedWaits::default(),
         }
     }
 
@@ -250,7 +256,8 @@ impl World {
             &mut self.tally,
         )?;
         verdict?;
-        self.traces.check(&self.history)
+        self.traces.check(&self.history)?;
+        self.check_deliveries()
     }
 
     fn live(&mut self) -> Verdict {

@@ -96,6 +96,30 @@ fn bugs_of_erasures_and_the_trash_are_found() {
 }
 
 #[test]
+fn bugs_of_fairness_rates_and_ages_are_found() {
+    for (fault, rule) in [
+        (Fault::LeasesIgnored, "the group with the fewest leases goes first"),
+        (Fault::RateIgnored, "each shard keeps the rate"),
+        (Fault::DelayCountsAsWaiting, "no age exceeds the time for which a message was due"),
+    ] {
+        let mut seeds = (0..SEEDS).filter(|seed| Plan::new(*seed).may_show(fault));
+        let found_by =
+            seeds.find(|seed| run(*seed, Some(fault), false).finding.is_some_and(|found| found.rule == rule));
+        let seed = found_by.unwrap_or_else(|| panic!("no seed finds {fault:?}"));
+        println!("{fault:?} is found by seed {seed}");
+        assert_eq!(run(seed, None, false).finding, None);
+    }
+}
+
+#[test]
+fn a_few_seeds_keep_and_reach_a_rate() {
+    let seeds = (0..SEEDS).filter(|seed| Plan::new(*seed).receive_rate().is_some());
+    let campaign = run_all(Vec::from_iter(seeds.take(6)).into_iter(), threads(), None, |_| true);
+    assert!(campaign.findings.is_empty(), "{:?}", campaign.findings);
+    assert!(campaign.tally.sights[Sight::Throttled as usize] > 0);
+}
+
+#[test]
 fn bugs_on_slow_disks_are_found() {
     for (fault, rule) in [
         (Fault::ElectionsIgnoreSyncs, "sends succeed while a quorum can sync"),

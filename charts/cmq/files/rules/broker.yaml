@@ -105,8 +105,8 @@ groups:
         annotations:
           summary: Messages wait long in queue {{ $labels.queue }}.
           description: >-
-            The oldest message of queue {{ $labels.queue }} ({{ $labels.job }}) was sent
-            {{ $value | humanizeDuration }} ago and is not finished.
+            A message of queue {{ $labels.queue }} ({{ $labels.job }}) has been due for
+            {{ $value | humanizeDuration }} and is not finished.
           runbook_url: docs/runbooks.md#cmqqueueoldestmessage
 
       # Its lows and its highs must both rise. That holds for a backlog that grows in steps, and not for one large batch.

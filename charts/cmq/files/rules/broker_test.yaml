@@ -158,7 +158,7 @@ tests:
           - exp_labels: {severity: warning, namespace: n, job: cmq, queue: orders}
             exp_annotations:
               summary: Messages wait long in queue orders.
-              description: The oldest message of queue orders (cmq) was sent 1h 5m 20s ago and is not finished.
+              description: A message of queue orders (cmq) has been due for 1h 5m 20s and is not finished.
               runbook_url: docs/runbooks.md#cmqqueueoldestmessage
 
   - name: a broker that is dead and not ready by turns, one that is restarted twice, and another program

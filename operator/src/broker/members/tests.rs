@@ -285,3 +285,26 @@ fn a_silent_first_pod_calls_nobody_back_who_leaves() {
     said.values_mut().flat_map(|said| &mut said.members).for_each(|seat| seat.votes = 2);
     assert_eq!(told(&plan(&Seen { first_answers: false, ..seen(1, 5, &claims, &said) })), "5: changing");
 }
+
+#[test]
+fn the_room_of_new_pods_is_checked_unless_one_replaces_a_lost_volume() {
+    for (answers, seats, expected) in
+        [("0:a/1 1:b/0 2:c/0", "1:a/1", &["b", "c"][..]), ("0:a/1 1:x/0 2:c/3", "1:a/1 2:b/2 3:c/3", &[])]
+    {
+        let (claims, mut said) = (claims("0 1 2"), said(answers, seats));
+        said.values_mut().for_each(|said| said.resources = Some(Resources::default()));
+        let Step::Order(order) = plan(&seen(3, 3, &claims, &said)).step else { panic!("{answers}") };
+        assert_eq!(Vec::from_iter(newcomers(&order, &said).into_keys()), expected);
+        said.get_mut(&0).unwrap().resources = None;
+        assert!(newcomers(&order, &said).is_empty(), "a broker of 0.5.0 would refuse the field");
+    }
+}
+
+#[test]
+fn a_growth_that_lacks_room_says_so_and_can_be_taken_back() {
+    let (claims, mut said) = (claims("0 1 2"), said("0:a/1 1:b/2", "1:a/1 2:b/2 3:c/3 ~"));
+    said.values_mut().for_each(|said| said.members[2].fills = 1);
+    let step = plan(&seen(3, 3, &claims, &said)).step;
+    assert!(matches!(&step, Step::Wait(why) if why.contains("spec.storage.size")), "{step:?}");
+    assert_eq!(told(&plan(&seen(1, 3, &claims, &said))), "3: order 1:a");
+}

@@ -110,8 +110,7 @@ pub(crate) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
     let size = &spec.storage.size;
     byte_size(size)
         .ok_or_else(|| invalid(format!("spec.storage.size is {size:?}; allowed is a size such as 10Gi")))?;
-    let limit = spec.resources.limits.get("memory").or_else(|| spec.resources.requests.get("memory"));
-    let limit = limit.map_or(Some(pod::MEMORY_DEFAULT), whole_bytes);
+    let limit = memory_limit(spec);
     if let Some(limit) = limit.filter(|limit| *limit < MEMORY_BYTES_MIN) {
         return Err(invalid(format!("spec.resources has {limit} bytes of memory; allowed is 64Mi or more")));
     }
@@ -128,6 +127,12 @@ pub(crate) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
     common_metadata::check(spec).map_err(invalid)?;
     people::check(spec).map_err(invalid)?;
     overrides::check(spec).map_err(invalid)
+}
+
+/// Bytes of the memory limit of each pod; nothing if it has one of the rarer forms.
+pub(crate) fn memory_limit(spec: &BrokerSpec) -> Option<u64> {
+    let limit = spec.resources.limits.get("memory").or_else(|| spec.resources.requests.get("memory"));
+    limit.map_or(Some(pod::MEMORY_DEFAULT), whole_bytes)
 }
 
 /// Bytes of a quantity that is a whole number with a usual suffix; nothing for the rarer forms.

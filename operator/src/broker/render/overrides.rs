@@ -97,6 +97,12 @@ pub(super) fn user_of_port(spec: &BrokerSpec, port: (&str, i32)) -> Option<Strin
     })
 }
 
+/// The memory limit that the overrides give the broker, in place of that of `spec.resources`.
+pub(crate) fn memory_limit(spec: &BrokerSpec) -> Option<&Value> {
+    let mut containers = entries(&spec.pod_template.as_ref()?.spec, "containers");
+    containers.find(|container| name(container) == Some(CONTAINER))?.pointer("/resources/limits/memory")
+}
+
 fn has_port(container: &Value, (port_name, number): (&str, i32)) -> bool {
     entries_of(container, "ports")
         .any(|port| port["containerPort"] == number || name(port) == Some(port_name))

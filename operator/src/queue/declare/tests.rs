@@ -80,6 +80,18 @@ fn a_broker_is_asked_only_when_it_can_answer() {
 }
 
 #[test]
+fn a_receive_rate_waits_for_its_engine_version() {
+    let reason = |spec, engine_version| {
+        let (orders, mut main) = (queue("orders", 0, spec), broker("main"));
+        main.status.as_mut().unwrap().engine_version = Some(engine_version);
+        gate(&orders, &Home::of(&orders), &main).map_err(|verdict| verdict.reason)
+    };
+    assert_eq!(reason(json!({ "receivesPerSecond": 5 }), 5), Err(Reason::EngineWaits));
+    assert_eq!(reason(json!({ "receivesPerSecond": 5 }), 6), Ok(()));
+    assert_eq!(reason(json!({}), 5), Ok(()));
+}
+
+#[test]
 fn another_team_takes_nothing_over_without_the_brokers_owner() {
     let (mut theirs, mut main) = (queue("bills", 0, json!({})), broker("main"));
     assert!(may_adopt(&theirs, &main), "of the same namespace");

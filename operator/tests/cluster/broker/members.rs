@@ -71,6 +71,7 @@ impl Cluster {
             members: vec![Member { slot, volume: volume.into(), ..Member::default() }],
             shards: Some(old.shards()),
             replication_factor: Some(old.replication_factor()),
+            ..MembersRequest::default()
         }));
         (self.members, self.voters, self.founder) = (BTreeSet::new(), BTreeSet::new(), volume.into());
         self.membership.seats()[0].node()

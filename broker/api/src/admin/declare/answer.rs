@@ -121,7 +121,8 @@ pub(crate) fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
         E::RecreatedTooSoon(_) => (P::Wait, None),
-        E::TooManyQueues(_) => (P::TooManyQueues, None),
+        E::EngineWaits(_) => (P::EngineWaits, None),
+        E::TooManyQueues(_) | E::QueueMemoryFull(_) => (P::TooManyQueues, None),
         E::Quota(_) => (P::QuotaExceeded, None),
         E::RewindAboveRetention(_) | E::RewindFifo(_) | E::TimeToLiveNotBelowRetention(_) => {
             (P::Invalid, None)
@@ -172,6 +173,7 @@ mod tests {
             (E::DeadLetterKind(name()), P::DeadLetterType),
             (E::KindIsFixed(name()), P::Immutable),
             (E::RecreatedTooSoon(name()), P::Wait),
+            (E::EngineWaits("receivesPerSecond"), P::EngineWaits),
             (E::TooManyQueues(10_000), P::TooManyQueues),
             (E::RewindAboveRetention(name()), P::Invalid),
             (E::Busy("x"), P::Busy),

@@ -1,5 +1,6 @@
 //! What a handler gets.
 
+use std::io::{Cursor, Write};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Deserializer};
 use tokio::time::Instant;
 
 use super::Console;
+use super::budget::Charge;
 use super::error::{ApiError, shortened_to};
 use super::guard::Principal;
 use super::query::Query;
@@ -18,10 +20,6 @@ use super::route::{Matched, Route};
 
 /// Characters of a JSON error that are repeated to the caller.
 const ERROR_CHARS_MAX: usize = 400;
-/// JSON values in a body, unless it has the operator's declarations. In memory, a short value takes many times its bytes.
-///
-/// Beyond it: the caller gets status 400.
-const VALUES_MAX: usize = 500_000;
 
 /// A request that is authorized, and whose parameters are within their bounds.
 pub(crate) struct Call {
@@ -37,6 +35,8 @@ pub(crate) struct Call {
     pub(crate) body: Bytes,
     /// Counts the body against the memory of the port.
     pub(crate) _memory: Taken,
+    /// Covers the body, what is read from it, and the response. A handler that builds more has to cover that.
+    pub(crate) charge: Arc<Charge>,
     pub(crate) may_change: bool,
     pub(crate) is_ready: bool,
     /// Holds back the response. A handler that slept instead would keep its team's turn to walk.
@@ -65,9 +65,6 @@ impl Call {
 
     /// The body. `form` shows it to a caller who sent something else.
     pub(crate) fn json<T: DeserializeOwned>(&self, form: &str) -> Result<T, ApiError> {
-        if values_in(&self.body) > VALUES_MAX {
-            return Err(ApiError::body(format!("the body has more than {VALUES_MAX} values"), form));
-        }
         object_of(&self.body, form)
     }
 
@@ -97,25 +94,16 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Object<T> {
 }
 
 /// Reads a body, which has to be a JSON object.
-pub(crate) fn object_of<T: DeserializeOwned>(body: &[u8], form: &str) -> Result<T, ApiError> {
+pub(crate) fn object_of<'a, T: Deserialize<'a>>(body: &'a [u8], form: &str) -> Result<T, ApiError> {
     // serde would take a list for the fields in their order.
     if body.trim_ascii_start().first() != Some(&b'{') {
         return Err(ApiError::body("the body is not a JSON object", form));
     }
-    serde_json::from_slice(body)
-        .map_err(|error| ApiError::body(shortened_to(&error.to_string(), ERROR_CHARS_MAX), form))
-}
-
-/// The elements and fields of all lists and objects in a JSON text. An empty list or object counts as having one.
-fn values_in(json: &[u8]) -> usize {
-    let (mut bytes, mut is_in_text, mut values) = (json.iter(), false, 0);
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_in_text = !is_in_text,
-            b'[' | b'{' | b',' if !is_in_text => values += 1,
-            _ => {}
-        }
-    }
-    values
+    serde_json::from_slice(body).map_err(|error| {
+        // The error may quote megabytes, which are not worth a copy.
+        let mut start = Cursor::new([0; 4 * (ERROR_CHARS_MAX + 1)]);
+        let _ = write!(start, "{error}");
+        let start = String::from_utf8_lossy(&start.get_ref()[..start.position() as usize]);
+        ApiError::body(shortened_to(&start, ERROR_CHARS_MAX), form)
+    })
 }

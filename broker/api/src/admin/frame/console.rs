@@ -2,18 +2,25 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
 use cmq_access::Access;
 use cmq_admin::LastBackup;
+use cmq_base::long_work;
+use cmq_cluster::node::NodeOptions;
 use cmq_net::tls::Tls;
 use cmq_peers::Members;
 use cmq_service::Service;
 use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 
+use super::budget::Budget;
 use super::error::ApiError;
-use super::shares::Shares;
 use super::{Assets, ConsoleKey, Readiness};
+
+/// The `--memory` of the smallest pod that the manual suggests.
+const MEMORY_BYTES_DEFAULT: u64 = 128 << 20;
 
 /// What the admin API works on, once the broker is open.
 pub struct Console {
@@ -26,7 +33,7 @@ pub struct Console {
     readiness: OnceLock<watch::Receiver<Readiness>>,
     declaring: Arc<Mutex<()>>,
     backups: Backups,
-    shares: Shares,
+    budget: Arc<Budget>,
     guards_local_metrics: bool,
 }
 
@@ -88,6 +95,24 @@ pub(crate) struct Opened {
     pub(crate) volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
 }
 
+/// The right to change declarations, which one call has at a time.
+pub(crate) struct Declaring(OwnedMutexGuard<()>);
+
+impl Declaring {
+    /// Runs `work` to its end even if the caller leaves, so that half of it cannot mix with the next call. It is long work, because
+    /// it validates and plans thousands of objects.
+    pub(crate) async fn run<T: Send + 'static>(
+        self,
+        work: impl Future<Output = Result<T, ApiError>> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let task = tokio::spawn(async move {
+            let (_lock, mut work) = (self.0, pin!(work));
+            poll_fn(|cx| long_work::run_now(|| work.as_mut().poll(cx))).await
+        });
+        task.await?
+    }
+}
+
 /// The backups of this process.
 #[derive(Default)]
 pub(crate) struct Backups {
@@ -105,8 +130,8 @@ impl Backups {
 /// What the volume of this broker knows of its cluster.
 pub(crate) struct Own {
     pub(crate) members: Members,
-    /// The cluster that it must be of (`--cluster-id`).
-    pub(crate) wanted: Option<u128>,
+    /// The flags of this broker, such as the cluster that it must be of.
+    pub(crate) options: NodeOptions,
 }
 
 /// How it stands with the volume.
@@ -144,9 +169,15 @@ impl Console {
             readiness: OnceLock::new(),
             declaring: Arc::default(),
             backups: Backups::default(),
-            shares: Shares::default(),
+            budget: Arc::new(Budget::new(MEMORY_BYTES_DEFAULT)),
             guards_local_metrics: false,
         }
+    }
+
+    /// Sizes the memory for admin calls by the `--memory` of the broker.
+    #[must_use]
+    pub fn with_memory(self, bytes: u64) -> Self {
+        Self { budget: Arc::new(Budget::new(bytes)), ..self }
     }
 
     /// Sets whether `/metrics` needs credentials from localhost even without self-service, which a port forward can outlast.
@@ -165,11 +196,10 @@ impl Console {
         let _ = self.opened.set(Opened { service, volume: Box::new(volume) });
     }
 
-    /// Says what the volume knows of its cluster, which may have to be ordered first, and which cluster it must be of. The first
-    /// one stays.
-    pub fn meet(&self, members: Members, wanted: Option<u128>) {
+    /// Says what the volume knows of its cluster, which may have to be ordered first. The first one stays.
+    pub fn meet(&self, members: Members, options: NodeOptions) {
         // A process has one volume.
-        let _ = self.members.set(Own { members, wanted });
+        let _ = self.members.set(Own { members, options });
     }
 
     /// Says that the broker lacks no quorum: until it is open, calls get the cause that `/readyz` gives. The first one stays.
@@ -217,15 +247,20 @@ impl Console {
         &self.backups
     }
 
-    pub(super) fn shares(&self) -> &Shares {
-        &self.shares
+    pub(super) fn budget(&self) -> &Arc<Budget> {
+        &self.budget
+    }
+
+    pub(crate) fn budget_bytes(&self) -> usize {
+        self.budget.bytes()
     }
 
     /// The lock of the one declare or apply call that may run: each plans by the queues that it found at its start.
-    pub(crate) fn begin_declaring(&self) -> Result<OwnedMutexGuard<()>, ApiError> {
+    pub(crate) fn begin_declaring(&self) -> Result<Declaring, ApiError> {
         self.declaring
             .clone()
             .try_lock_owned()
+            .map(Declaring)
             .map_err(|_| ApiError::busy("another declare call is under way; retry"))
     }
 

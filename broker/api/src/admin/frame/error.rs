@@ -157,6 +157,9 @@ impl From<ServiceError> for ApiError {
     fn from(error: ServiceError) -> Self {
         let (status, code) = match error.class() {
             _ if error == ServiceError::Stopping => (StatusCode::SERVICE_UNAVAILABLE, "stopping"),
+            _ if matches!(error, ServiceError::EngineWaits(_)) => {
+                (StatusCode::CONFLICT, "upgrade_unfinished")
+            }
             Class::Missing => (StatusCode::NOT_FOUND, "queue_not_found"),
             Class::Exists => (StatusCode::CONFLICT, "queue_exists"),
             Class::Denied => (StatusCode::FORBIDDEN, "access_denied"),

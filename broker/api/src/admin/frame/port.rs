@@ -3,29 +3,30 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
+use cmq_base::long_work;
 use cmq_metrics::Metrics;
 use cmq_net::http::callers::{Caller, Resource};
 use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_WITHIN};
 use cmq_net::http::{Handler, Response, body, text};
 use cmq_service::Service;
 use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::Instant;
 
 use super::audit::Audited;
+use super::budget::Charge;
 use super::call::Call;
 use super::error::ApiError;
 use super::guard::{Guard, Principal};
 use super::query::Query;
 use super::reply::{Body, Reply};
 use super::route::{self, Matched, Need, Route};
-use super::shares::Share;
-use super::{Console, ConsolePort, Readiness, assets, person, team};
+use super::{Console, ConsolePort, Readiness, assets, cost, long_call, person, team};
 use crate::pages;
 
 /// What the port serves, for callers who ask for something else.
@@ -36,6 +37,11 @@ const CONSOLE_PATHS: &str = "this port serves the console at /, and the admin AP
 ///
 /// Beyond it: the broker sends the refusal at once, and may close the connection.
 const DRAINS_MAX: usize = 8;
+/// A call whose body needs more memory than this runs as long work: the time to read a body grows with that memory.
+const LONG_CALL_BYTES: usize = 2 << 20;
+
+/// Thousands of series take milliseconds and megabytes, so one scrape is encoded at a time.
+static SCRAPING: Mutex<()> = Mutex::const_new(());
 
 #[derive(Clone)]
 pub(crate) struct Port {
@@ -55,7 +61,7 @@ struct Admitted {
     matched: Matched,
     query: Query,
     service: Result<Service, ApiError>,
-    share: Option<Share>,
+    charge: Arc<Charge>,
 }
 
 impl Handler for Port {
@@ -152,8 +158,8 @@ impl Port {
         audited: &mut Audited,
     ) -> Result<Reply, ApiError> {
         let by = Instant::now() + BODY_WITHIN;
-        let Admitted { principal, matched, query, service, share } =
-            match self.admit(head, caller, audited).await {
+        let Admitted { principal, matched, query, service, charge } =
+            match self.admit(head, body.size_hint().upper(), caller, audited).await {
                 Ok(admitted) => admitted,
                 Err(error) => {
                     if let Ok(_permit) = self.drains.try_acquire() {
@@ -164,6 +170,10 @@ impl Port {
             };
         let route = matched.route;
         let (body, memory) = body::read(head, body, route.body_bytes_max, by, caller).await?;
+        let owner = charge.tenant().unwrap_or(route.id);
+        let is_large = cost::expected(body.len()) > LONG_CALL_BYTES;
+        let cost = long_work::run_if(is_large, owner, || cost::of(&body)).await;
+        charge.resize(cost)?;
         let call = Call {
             console: self.console.clone(),
             caller: caller.clone(),
@@ -172,6 +182,7 @@ impl Port {
             query,
             body,
             _memory: memory,
+            charge: charge.clone(),
             may_change: self.guard.check_need(&principal, Need::Change).is_ok(),
             principal,
             service,
@@ -179,11 +190,13 @@ impl Port {
             respond_at: Arc::default(),
         };
         let respond_at = call.respond_at.clone();
-        let turn = match &share {
-            Some(share) if route.is_walk => Some(share.lock().await),
+        let turn = match charge.walk() {
+            Some(walk) if route.is_walk => Some(walk.lock_owned().await),
             _ => None,
         };
-        let reply = route.serve(call).await;
+        let serving = route.serve(call);
+        let is_long = route.is_long || cost > LONG_CALL_BYTES;
+        let reply = if is_long { long_call::drive(owner, serving).await } else { serving.await };
         drop(turn);
         if let Some(at) = respond_at.get() {
             tokio::time::sleep_until(*at).await;
@@ -191,9 +204,11 @@ impl Port {
         reply
     }
 
+    /// Checks a call by its head, and reserves memory for a body of the `announced` length.
     async fn admit(
         &self,
         head: &Parts,
+        announced: Option<u64>,
         caller: &Caller,
         audited: &mut Audited,
     ) -> Result<Admitted, ApiError> {
@@ -210,18 +225,21 @@ impl Port {
         self.guard.authorize(&principal, matched.route)?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), matched.route.parameters)?;
         let service = self.console.opened().map(|opened| audited.observe(&opened.service));
-        let (service, share) = match &principal {
-            Principal::Token(holder) => (
-                Ok(team::confine(&service?, &holder.identity)?),
-                Some(self.console.shares().enter(holder.identity.parts().0)?),
-            ),
-            Principal::Person(acting) => (
-                Ok(acting.confine(service?)),
-                Some(self.console.shares().enter(&person::identity(&acting.person().name))?),
-            ),
+        let (service, tenant) = match &principal {
+            Principal::Token(holder) => {
+                (Ok(team::confine(&service?, &holder.identity)?), Some(holder.identity.parts().0.into()))
+            }
+            Principal::Person(acting) => {
+                (Ok(acting.confine(service?)), Some(person::identity(&acting.person().name)))
+            }
             _ => (service, None),
         };
-        Ok(Admitted { principal, matched, query, service, share })
+        let (charge, most) = (self.console.budget().enter(tenant)?, matched.route.body_bytes_max as u64);
+        // A longer body is refused unread.
+        if announced.is_none_or(|length| length <= most) {
+            charge.reserve(cost::expected(announced.unwrap_or(most) as usize)).await?;
+        }
+        Ok(Admitted { principal, matched, query, service, charge: Arc::new(charge) })
     }
 
     /// Self-service lets teams forward any port, past a NetworkPolicy, and the metrics name the queues of all teams.
@@ -280,11 +298,9 @@ impl Port {
         metrics.set_ready(self.ready.borrow().is_ok());
         metrics.set_last_backup(self.console.backups().last().map_or(0, |backup| backup.completed_ms));
         metrics.node.refresh().await;
-        // Thousands of series take milliseconds to write, in which a worker would serve no client.
-        let page = tokio::task::spawn_blocking(move || {
-            TextEncoder::new().encode_to_string(&metrics.registry().gather())
-        });
-        let mut response = text(StatusCode::OK, page.await?.map_err(ApiError::internal)?);
+        let _scraping = SCRAPING.lock().await;
+        let page = long_work::run_now(|| TextEncoder::new().encode_to_string(&metrics.registry().gather()));
+        let mut response = text(StatusCode::OK, page.map_err(ApiError::internal)?);
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(TEXT_FORMAT));
         Ok(response)
     }

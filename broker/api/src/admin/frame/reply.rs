@@ -2,9 +2,11 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use cmq_base::long_work;
 use cmq_net::http::Response;
 use cmq_net::http::callers::Taken;
 use cmq_service::backup::BackupError;
@@ -18,7 +20,11 @@ use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinHandle;
 
-use super::error::{encode, json};
+use super::budget::Charge;
+use super::error::{ApiError, json};
+
+/// A longer response is encoded as long work.
+const LONG_RESPONSE_BYTES: usize = 1 << 20;
 
 /// A successful response.
 pub(crate) enum Reply {
@@ -30,19 +36,47 @@ pub(crate) enum Reply {
 
 /// The return type of a handler. The OpenAPI document takes the schema from it, so the two cannot differ.
 pub(crate) trait Respond {
-    fn into_reply(self) -> Reply;
+    fn into_reply(self, charge: Arc<Charge>) -> impl Future<Output = Result<Reply, ApiError>> + Send;
 
     /// The `content` of the response in OpenAPI.
     fn content(schemas: &mut SchemaGenerator) -> Value;
 }
 
-impl<T: Serialize + JsonSchema> Respond for T {
-    fn into_reply(self) -> Reply {
-        Reply::Whole(json(StatusCode::OK, encode(&self)))
+impl<T: Serialize + JsonSchema + Send> Respond for T {
+    async fn into_reply(self, charge: Arc<Charge>) -> Result<Reply, ApiError> {
+        let mut length = Length(0);
+        serde_json::to_writer(&mut length, &self).map_err(ApiError::internal)?;
+        let Length(length) = length;
+        charge.cover(length)?;
+        let encode = move || {
+            let mut body = Vec::with_capacity(length);
+            serde_json::to_writer(&mut body, &self).map(|()| Bytes::from(body))
+        };
+        let body = long_work::run_if(length > LONG_RESPONSE_BYTES, charge.tenant(), encode).await;
+        let body = body.map_err(ApiError::internal)?;
+        Ok(match charge.tenant() {
+            // In the port's memory, what a team does not read would crowd out the responses of others.
+            Some(_) => Reply::Metered(json(StatusCode::OK, charge.hold(body)?).map(Into::into)),
+            None => Reply::Whole(json(StatusCode::OK, body)),
+        })
     }
 
     fn content(schemas: &mut SchemaGenerator) -> Value {
         serde_json::json!({ "application/json": { "schema": schemas.subschema_for::<T>() } })
+    }
+}
+
+/// Counts what is written, and keeps none of it.
+struct Length(usize);
+
+impl io::Write for Length {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 += bytes.len();
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -109,10 +143,10 @@ impl hyper::body::Body for Body {
 }
 
 impl Respond for Body {
-    fn into_reply(self) -> Reply {
+    async fn into_reply(self, _: Arc<Charge>) -> Result<Reply, ApiError> {
         let mut response = hyper::Response::new(self);
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-        Reply::Metered(response)
+        Ok(Reply::Metered(response))
     }
 
     fn content(_: &mut SchemaGenerator) -> Value {

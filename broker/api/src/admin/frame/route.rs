@@ -55,6 +55,8 @@ pub(crate) struct Route {
     pub(crate) is_for_teams: bool,
     /// Whether it may walk over the messages of a queue. A team makes one such call at a time.
     pub(crate) is_walk: bool,
+    /// Whether it may compute for milliseconds even with a small body. It then runs as long work, like every call with a large one.
+    pub(crate) is_long: bool,
     /// Its first sentence is the summary.
     pub(crate) description: &'static str,
     pub(crate) parameters: &'static [Parameter],
@@ -69,7 +71,7 @@ impl Route {
     /// `line` is a method and a path, such as `GET /queues/{queue}`.
     pub(crate) fn new<R, F>(line: &'static str, id: &'static str, needs: Need, handler: fn(Call) -> F) -> Self
     where
-        R: Respond + 'static,
+        R: Respond + Send + 'static,
         F: Future<Output = Result<R, ApiError>> + Send + 'static,
     {
         let (method, path) = line.split_once(' ').expect("a route has a method and a path");
@@ -82,13 +84,20 @@ impl Route {
             shows_content: false,
             is_for_teams: false,
             is_walk: false,
+            is_long: false,
             description: "",
             parameters: &[],
             request: None,
             is_body_required: false,
             body_bytes_max: BODY_BYTES_MAX,
             response: R::content,
-            handler: Box::new(move |call| Box::pin(async move { handler(call).await.map(R::into_reply) })),
+            handler: Box::new(move |call| {
+                Box::pin(async move {
+                    let charge = call.charge.clone();
+                    let response = handler(call).await?;
+                    response.into_reply(charge).await
+                })
+            }),
         }
     }
 
@@ -110,6 +119,10 @@ impl Route {
 
     pub(crate) fn walks(self) -> Self {
         Self { is_walk: true, ..self }
+    }
+
+    pub(crate) fn computes(self) -> Self {
+        Self { is_long: true, ..self }
     }
 
     pub(crate) fn query(self, parameters: &'static [Parameter]) -> Self {

@@ -35,17 +35,24 @@ const CHANGEABLE: [&str; 8] = [
 
 pub(in crate::admin) fn routes() -> Vec<Route> {
     vec![
-        Route::new("PUT /queues/{queue}", "createQueue", Change, create).optional_body::<Spec>().about(
-            "Create a queue, as a client would. The body has the settings, `fifo` and `deadLetter` of \
+        Route::new("PUT /queues/{queue}", "createQueue", Change, create)
+            .computes()
+            .optional_body::<Spec>()
+            .about(
+                "Create a queue, as a client would. The body has the settings, `fifo` and `deadLetter` of \
              a Queue's spec. A name that ends in `.fifo` makes a FIFO queue.",
-        ),
-        Route::new("PATCH /queues/{queue}", "changeQueue", Change, change).query(FORCE).body::<Spec>().about(
-            "Change a queue that no object declares. The body has any of `delaySeconds`, \
+            ),
+        Route::new("PATCH /queues/{queue}", "changeQueue", Change, change)
+            .computes()
+            .query(FORCE)
+            .body::<Spec>()
+            .about(
+                "Change a queue that no object declares. The body has any of `delaySeconds`, \
              `maxMessageBytes`, `maxMessages`, `pollingWaitSeconds`, `retentionSeconds`, \
              `rewindSeconds`, `visibilityTimeoutSeconds` and `deadLetter`, as in a Queue's spec. A \
              null restores the default. A retention below the age of the oldest message needs \
              `force`.",
-        ),
+            ),
         Route::new("DELETE /queues/{queue}", "deleteQueue", Change, delete).query(FORCE).about(
             "Delete a queue that no object declares, and that is no other queue's dead-letter queue. \
              It needs `force` if it has messages when the call begins. Those go to the trash.",
@@ -55,8 +62,7 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
 
 async fn create(call: Call) -> Result<QueueDetails, ApiError> {
     let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
-    // The first validation compiles the rules of the definition.
-    let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
+    let (attributes, target) = read_spec(name, spec)?;
     call.service()?
         .declarations()
         .create_queue(call.path("queue"), attributes, Labels::default(), target.as_deref())
@@ -77,7 +83,7 @@ async fn change(call: Call) -> Result<QueueDetails, ApiError> {
     let (oldest_age_ms, is_declared) = (queue.counts.oldest_age_ms, queue.declared_by.is_some());
     let old_retention = queue.attributes.settings.retention_seconds;
     let may_hide_older = queue.may_hide_older_messages();
-    let patch = tokio::task::spawn_blocking(move || read_changes(&queue, &changes)).await??;
+    let patch = read_changes(&queue, &changes)?;
     let expires = |seconds| {
         seconds < old_retention && (may_hide_older || oldest_age_ms >= Some(u64::from(seconds) * 1_000))
     };

@@ -1,6 +1,6 @@
 //! A body of 16 MiB that is refused must not take many times its size in memory first.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{BY, Broker};
 
@@ -50,18 +50,5 @@ async fn an_unknown_field_is_refused_before_its_value_is_read() {
     for list in ["messages", "topics", "subscriptions", "withdrawTopics"] {
         assert!(tried.contains(&format!(r#"{{"{list}": [{{"surplus": [["#)), "{list}");
     }
-    broker.end().await;
-}
-
-#[tokio::test]
-async fn a_list_of_very_many_values_is_refused_unread() {
-    let broker = Broker::start(1, true).await;
-    broker.queue("q", |_| ()).await;
-    let tagged = json!({"messages": [{"body": {"text": "a"}, "tags": vec![""; 500_000]}]});
-    broker.assert_fails("POST queues/q/messages", tagged, 400, "more than 500000 values").await;
-
-    let text = format!(r#"\"{}"#, ",".repeat(600_000));
-    let sent = broker.call("POST queues/q/messages", json!({"messages": [{"body": {"text": text}}]})).await;
-    assert!(sent["results"][0]["sent"].is_object(), "{sent}");
     broker.end().await;
 }

@@ -400,6 +400,20 @@ async fn a_team_lists_messages_while_its_redrive_waits_for_the_rate() {
 }
 
 #[tokio::test]
+async fn a_team_gets_half_of_the_memory_for_calls() {
+    let teams = Teams::start(false).await;
+    let body = format!(r#"{{"messages": [{}{{}}]}}"#, "{},".repeat(40_000));
+    assert_eq!(teams.as_shop("POST queues/shop/messages", &body).await.0, "over_budget");
+    assert_eq!(teams.ask(KEY, "POST queues/shop/messages", &body).await.0, "invalid_body");
+
+    // The largest call of `cmq load`: 6 MiB, each byte with an escape.
+    let load = json!({"messages": vec![json!({"body": {"text": "\"".repeat(1 << 20)}}); 6]});
+    let (_, sent) = teams.as_shop("POST queues/shop-dead/messages", &load.to_string()).await;
+    assert!(sent["results"][5]["sent"].is_object(), "{sent}");
+    teams.end().await;
+}
+
+#[tokio::test]
 async fn the_redrive_of_a_team_ends_with_its_self_service() {
     let teams = Teams::start(false).await;
     teams.broker.service.triage().set_credentials(Arc::new(teams.access.clone()));

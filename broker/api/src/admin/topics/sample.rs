@@ -25,6 +25,7 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
             .shows_content()
             .for_teams()
             .walks()
+            .computes()
             .about(
                 "Find a real message to test filters with. A topic keeps none, so this reads the backlogs \
                  and target queues of its subscriptions. A raw copy cannot be told from a message that \
@@ -63,37 +64,36 @@ async fn find(
     subscriptions.sort_by_key(|it| it.settings.format == Format::Raw);
     let newest = || Selection::from(MessageQuery { body: BodyPart::Whole, ..MessageQuery::all(1) });
     for subscription in subscriptions.iter().take(SUBSCRIPTIONS_MAX) {
-        let first = |page: MessageList| {
+        let first = |page: MessageList| async move {
             let message = page.messages.into_iter().next()?.message;
             let id = message.sqs_id.clone();
-            Some((published(service, topic, subscription, message)?, id))
+            Some((published(service, topic, subscription, message).await?, id))
         };
         let backlog =
             service.triage().list_outbox(subscription, newest(), MessageOrder::Newest(None)).await?;
-        if let Some((message, _)) = first(backlog) {
+        if let Some((message, _)) = first(backlog).await {
             return Ok(Some((
                 message,
                 "This is the newest message in the backlog of a subscription.".into(),
             )));
         }
         let Target::Queue(queue) = &subscription.settings.target else { continue };
-        match service.triage().list_messages(queue, newest(), MessageOrder::Newest(None)).await.map(first) {
-            Ok(Some((message, id))) => {
-                return Ok(Some((
-                    message,
-                    format!("This is {id}, the newest message of the subscribed queue {queue}."),
-                )));
+        let page = match service.triage().list_messages(queue, newest(), MessageOrder::Newest(None)).await {
+            Err(TriageError::Service(ServiceError::QueueMissing(_) | ServiceError::AccessDenied(_))) => {
+                continue;
             }
-            Ok(None)
-            | Err(TriageError::Service(ServiceError::QueueMissing(_) | ServiceError::AccessDenied(_))) => {}
-            Err(error) => return Err(error.into()),
+            page => page?,
+        };
+        if let Some((message, id)) = first(page).await {
+            let explanation = format!("This is {id}, the newest message of the subscribed queue {queue}.");
+            return Ok(Some((message, explanation)));
         }
     }
     Ok(None)
 }
 
 /// The message of which `copy` is the copy for `subscription`. None: it came from elsewhere.
-fn published(
+async fn published(
     service: &Service,
     topic: &Topic,
     subscription: &Subscription,
@@ -106,9 +106,8 @@ fn published(
     };
     let message =
         PublishRequest { body: Body::Text(body), attributes, tags: copy.metadata.tags, ..Default::default() };
-    let filter = Some(&subscription.settings.filter);
-    let results =
-        service.topics().test_filters(topic, &content::sample(message.clone()).ok()?, filter).ok()?;
+    let (sample, filter) = (content::sample(message.clone()).ok()?, Some(&subscription.settings.filter));
+    let results = service.topics().test_filters(topic, &sample, filter).await.ok()?;
     results.first()?.matches.then_some(message)
 }
 

@@ -7,6 +7,7 @@ use cmq_engine::catalogue::Labels;
 use cmq_service::Service;
 use cmq_topics::{Subscription, Target, Topic};
 use serde_json::{Value, json};
+use tokio::task::coop::consume_budget;
 
 use super::fields::capitalized;
 use super::selection::Selection;
@@ -49,6 +50,8 @@ impl Read<'_> {
         let (selection, service) = (Selection::read(self.action, self.fields)?, self.service);
         let (mut names, mut rows) = (Vec::new(), Vec::new());
         for queue in service.queues().list_queues("", 0, usize::MAX).await?.queues {
+            // Hundreds of conditions on thousands of queues take long, and nothing else here has to wait.
+            consume_budget().await;
             if selection.has_name(&queue.name, &service.queues().stored_queue_name(&queue.name))
                 && (!selection.needs_tags()
                     || unless_deleted(service.queues().find(&queue.name).await)?
@@ -66,11 +69,15 @@ impl Read<'_> {
 
     async fn topics(&self) -> Result<Value, Error> {
         let selection = Selection::read(self.action, self.fields)?;
-        let (mut topics, mut rows) = (self.service.topics().all().await?, Vec::new());
-        topics.retain(|topic| {
-            selection.has_name(&self.service.topics().local_topic_name(&topic.name), &topic.name)
+        let (mut topics, mut rows) = (Vec::new(), Vec::new());
+        for topic in self.service.topics().all().await? {
+            consume_budget().await;
+            if selection.has_name(&self.service.topics().local_topic_name(&topic.name), &topic.name)
                 && selection.has_tags(&topic.labels)
-        });
+            {
+                topics.push(topic);
+            }
+        }
         for topic in self.page(&topics)? {
             rows.extend(unless_deleted(self.topic(topic).await)?);
         }

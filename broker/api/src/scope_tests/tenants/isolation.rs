@@ -274,7 +274,7 @@ pub(super) async fn delay_all(service: &Service, queue: &str) -> usize {
 }
 
 #[tokio::test]
-async fn a_team_that_takes_all_it_can_leaves_room() {
+async fn a_team_that_takes_all_memory_that_it_can_leaves_some() {
     let site = Site::of_one_base(ALL).await;
     let service = &site.service;
     for number in 0..6 {
@@ -283,6 +283,29 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     }
     assert!(delay_all(service, "prod__jobs").await >= 64);
 
+    // Fewer than half of these fit into memory.
+    let named = |number: usize| object("staging", &format!("n{number}"));
+    let topics =
+        (0..TOPICS_MAX).map(|number| json!({"object": named(number), "topicName": format!("n{number}")}));
+    let subscriptions = (0..SUBSCRIPTIONS_MAX).map(
+        |number| json!({"object": named(number), "topic": named(number / 10), "target": {"queue": "jobs"}}),
+    );
+    let request =
+        json!({"topics": Value::from_iter(topics), "subscriptions": Value::from_iter(subscriptions)});
+    let request = serde_json::from_value(request).unwrap();
+    service.topics().declare_topics(Realm::Cluster, &request).await.unwrap();
+    assert_ne!(site.queue("staging", "extra", json!({})).await["problems"], json!([]));
+
+    assert_eq!(site.queue("prod", "extra", json!({})).await["problems"], json!([]));
+    assert!(site.topic("prod", "news", json!({})).await["done"].is_object());
+    assert!(site.subscription("prod", "extra", ("prod", "events"), json!({})).await["done"].is_object());
+    site.end().await;
+}
+
+#[tokio::test]
+async fn a_team_that_takes_all_of_the_catalogue_that_it_can_leaves_room() {
+    let site = Site::with_state_memory(256 << 20).await.switch(None, ALL).await;
+    let service = &site.service;
     let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| QueueDeclaration {
         name: format!("staging__q{number}").into(),
         owner: Realm::Cluster.object("staging", &format!("q{number}")),

@@ -1,10 +1,11 @@
 //! One message of a publish request.
 
-use std::collections::BTreeMap;
+use std::fmt;
 
 use bytes::Bytes;
 use cmq_engine::head::Attribute;
 use cmq_topics::{Publication, TopicSettings};
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::attributes;
@@ -12,6 +13,8 @@ use crate::sns::{Error, Parameters};
 
 const SUBJECT_CHARS_MAX: usize = 100;
 const FIFO_ID_CHARS_MAX: usize = 128;
+/// The members of a structured message that have a use.
+const PROTOCOLS: [&str; 4] = ["default", "sqs", "http", "https"];
 
 /// A message that passed the checks which do not depend on the topic.
 pub(in crate::sns) struct Message {
@@ -85,13 +88,39 @@ fn fifo_id(parameters: &mut Parameters, name: &str) -> Result<Option<Box<str>>, 
 }
 
 fn split_by_protocol(publication: Publication) -> Result<Publication, Error> {
-    let members: BTreeMap<String, &RawValue> = serde_json::from_slice(&publication.body)
+    let ByProtocol(members) = serde_json::from_slice(&publication.body)
         .map_err(|_| Error::invalid("Message Structure - JSON message body failed to parse"))?;
-    let [default, queue_body, http_body, https_body] = ["default", "sqs", "http", "https"]
-        .map(|protocol| serde_json::from_str::<String>(members.get(protocol)?.get()).ok().map(Bytes::from));
+    let [default, queue_body, http_body, https_body] =
+        members.map(|member| serde_json::from_str::<String>(member?.get()).ok().map(Bytes::from));
     let body =
         default.ok_or_else(|| Error::invalid("Message Structure - No default entry in JSON message body"))?;
     // The default may be empty, even if all other texts are for protocols that this broker lacks.
     let queue_body = queue_body.or_else(|| Some(body.clone()));
     Ok(Publication { body, queue_body, http_body, https_body, ..publication })
+}
+
+/// The last member with each name of [`PROTOCOLS`]. The others, of which there may be a hundred thousand, take no memory.
+struct ByProtocol<'a>([Option<&'a RawValue>; PROTOCOLS.len()]);
+
+impl<'de> Deserialize<'de> for ByProtocol<'de> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_map(Self(Default::default()))
+    }
+}
+
+impl<'de> Visitor<'de> for ByProtocol<'de> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
+        while let Some((name, value)) = members.next_entry::<String, &RawValue>()? {
+            if let Some(at) = PROTOCOLS.iter().position(|protocol| *protocol == name) {
+                self.0[at] = Some(value);
+            }
+        }
+        Ok(self)
+    }
 }

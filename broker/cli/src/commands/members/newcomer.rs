@@ -1,7 +1,7 @@
 //! A broker at a peer address that the cluster does not have yet. The cluster needs that address, and the id of its volume.
 
 use anyhow::{Context, Result, ensure};
-use cmq_admin::{MemberStatus, MembersAnswer};
+use cmq_admin::{MemberStatus, MembersAnswer, Resources};
 use http::uri::Authority;
 
 use super::state::State;
@@ -9,16 +9,22 @@ use crate::client::{ApiError, Client, Path, classify_repeatable};
 use crate::retry::{self, Retry};
 use crate::target::Target;
 
-/// The volume of the broker at a peer address: the `given` one, or else what its admin port says.
-pub(super) async fn volume(
+pub(super) struct Newcomer {
+    pub(super) volume: String,
+    /// None: it was not asked, or is too old to say.
+    pub(super) resources: Option<Resources>,
+}
+
+/// The broker at a peer address: one with the `given` volume, or else what its admin port says.
+pub(super) async fn meet(
     target: &Target,
     cluster: &Client,
     state: &State,
     address: &str,
     given: Option<&String>,
-) -> Result<String> {
+) -> Result<Newcomer> {
     if let Some(volume) = given {
-        return Ok(volume.clone());
+        return Ok(Newcomer { volume: volume.clone(), resources: None });
     }
     let remedy = "Start it with --join on an empty directory. If its admin port is elsewhere or has another key, pass the volume id \
                   from its log with --volume.";
@@ -31,7 +37,7 @@ pub(super) async fn volume(
         "the broker at {address} has data, and is no member of this cluster; check the address, or start it with --join on an \
          empty directory"
     );
-    Ok(answer.volume)
+    Ok(Newcomer { volume: answer.volume, resources: answer.resources })
 }
 
 /// Fails unless the broker at a member's new peer address has that member's volume. Nothing else would notice a wrong address: open

@@ -1,9 +1,15 @@
 //! What a change does to the list of members, and whether the cluster can afford it now.
 
-use anyhow::{Context, Result, bail, ensure};
-use cmq_admin::{Member, MemberStatus, MembersRequest};
-use cmq_crds::bounds::{REPLICAS, REPLICATION_FACTORS};
+mod quorum;
 
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, bail, ensure};
+use cmq_admin::{Member, MemberStatus, MembersRequest, Resources};
+use cmq_crds::bounds::{REPLICAS, REPLICATION_FACTORS};
+use indicatif::HumanBytes;
+
+use super::newcomer::Newcomer;
 use super::state::{State, name};
 use crate::terminal::format::count;
 
@@ -18,6 +24,8 @@ pub(super) struct Plan {
     pub(super) factor: u8,
     /// The slot at whose own address another volume has responded. Its own is then surely lost, even if it was heard a moment ago.
     emptied: Option<u8>,
+    /// What the new brokers have, by their volumes. None: the cluster is too old to check that.
+    newcomers: Option<BTreeMap<String, Resources>>,
 }
 
 impl Plan {
@@ -30,7 +38,26 @@ impl Plan {
             shards: state.answer.shards,
             factor: state.answer.replication_factor,
             emptied: None,
+            newcomers: state.answer.resources.map(|_| BTreeMap::new()),
         }
+    }
+
+    /// Whether the cluster checks the room and the memory.
+    pub(super) fn is_checked(&self) -> bool {
+        self.newcomers.is_some()
+    }
+
+    /// The request with the resources of the new brokers, which differ from one look to the next.
+    pub(super) fn order(&self) -> MembersRequest {
+        MembersRequest { newcomers: self.newcomers.clone().unwrap_or_default(), ..self.request.clone() }
+    }
+
+    /// Notes the resources of a new broker, and returns its volume.
+    fn welcome(&mut self, Newcomer { volume, resources }: Newcomer) -> String {
+        if let (Some(newcomers), Some(resources)) = (&mut self.newcomers, resources) {
+            newcomers.insert(volume.clone(), resources);
+        }
+        volume
     }
 
     pub(super) fn set_own_address(&mut self, state: &State, own: &MemberStatus, address: &str) -> Result<()> {
@@ -41,7 +68,8 @@ impl Plan {
         self.relocate(own, Some(address), None)
     }
 
-    pub(super) fn add(&mut self, address: &str, volume: String, zone: String) -> Result<()> {
+    pub(super) fn add(&mut self, address: &str, newcomer: Newcomer, zone: String) -> Result<()> {
+        let volume = self.welcome(newcomer);
         let members = &mut self.request.members;
         if let Some(there) = members.iter().find(|member| member.address == address) {
             let slot = there.slot;
@@ -67,9 +95,10 @@ impl Plan {
         &mut self,
         old: &MemberStatus,
         address: &str,
-        volume: String,
+        newcomer: Newcomer,
         is_emptied: bool,
     ) -> Result<()> {
+        let volume = self.welcome(newcomer);
         if volume == old.volume {
             return self.relocate(old, Some(address), None);
         }
@@ -120,7 +149,7 @@ impl Plan {
         Ok(())
     }
 
-    pub(super) fn lay_out(&mut self, shards: Option<u16>, factor: Option<u8>) -> Result<()> {
+    pub(super) fn lay_out(&mut self, state: &State, shards: Option<u16>, factor: Option<u8>) -> Result<()> {
         if let Some(shards) = shards.filter(|shards| *shards != self.shards) {
             let present = self.shards;
             ensure!(
@@ -131,6 +160,14 @@ impl Plan {
                 "Go from {} to {shards}. This cannot be undone, and stored messages do not move.",
                 count(present.into(), "shard")
             ));
+            if let Some(memory) = state.answer.queue_memory.map(|memory| memory.with_shards(shards)) {
+                memory.check()?;
+                self.steps.push(format!(
+                    "The queues then take {} of the {} of memory that each broker has for them.",
+                    HumanBytes(memory.needed_bytes()),
+                    HumanBytes(memory.limit_bytes)
+                ));
+            }
             (self.shards, self.request.shards) = (shards, Some(shards));
         }
         if let Some(factor) = factor.filter(|factor| *factor != self.factor) {
@@ -197,62 +234,6 @@ impl Plan {
         }
         self.check_quorum(state)
     }
-
-    /// A member that is unreachable can always be replaced, and removed if a majority is left: that is how a cluster heals, and how
-    /// a change that is stuck is taken back. Any other change needs a whole cluster.
-    fn check_quorum(&self, state: &State) -> Result<()> {
-        let members = &self.request.members;
-        let stays = |old: &&MemberStatus| {
-            members
-                .iter()
-                .any(|new| (new.slot, &new.volume, &new.address) == (old.slot, &old.volume, &old.address))
-        };
-        let (staying, going): (Vec<_>, Vec<_>) = state.wanted().partition(stays);
-        let troubles = Vec::from_iter(staying.iter().filter_map(|it| Some((*it, state.trouble(it)?))));
-        // A wrong address can be the reason why new members have never responded.
-        let moves_only = members.len() == state.wanted().count()
-            && state
-                .wanted()
-                .zip(members)
-                .all(|(old, new)| (&old.volume, &old.zone) == (&new.volume, &new.zone));
-        if moves_only && !going.is_empty() && troubles.iter().all(|(member, _)| member.votes == 0) {
-            return Ok(());
-        }
-        let heals = !going.is_empty() && going.iter().all(|member| !member.reachable);
-        let obstacle = if heals {
-            let is_removal = members.len() == staying.len();
-            troubles.first().filter(|_| is_removal && 2 * troubles.len() >= members.len())
-        } else {
-            // A full or corrupt member is a reason to add others.
-            troubles.iter().find(|(member, _)| !going.is_empty() || !member.reachable)
-        };
-        if let Some((member, trouble)) = obstacle {
-            bail!(
-                "this change would endanger the quorum, because {} {trouble}\nBring that member back to health first, or \
-                 run `cmq members replace {}`.",
-                name(member),
-                member.slot
-            );
-        }
-        let is_known = |new: &Member| state.answer.members.iter().any(|old| old.volume == new.volume);
-        let takes_back = members.len() > state.wanted().count() && members.iter().all(is_known);
-        ensure!(
-            heals || takes_back || state.answer.settled,
-            "an earlier change is still in progress, and two at once would endanger the quorum; `cmq members` shows it"
-        );
-        // A replaced member loses its vote at once.
-        let is_replaced =
-            |old: &MemberStatus| members.iter().any(|new| new.slot == old.slot && !is_known(new));
-        let is_healthy = |old: &MemberStatus| state.trouble(old).is_none() && self.emptied != Some(old.slot);
-        if let Some(healthy) = going.iter().find(|old| is_healthy(old) && is_replaced(old)) {
-            bail!(
-                "{} is healthy, and the cluster would lack a replica until its successor has copied the data; add the new \
-                 broker first, and then remove this one",
-                name(healthy)
-            );
-        }
-        Ok(())
-    }
 }
 
 /// A member as the list names it.
@@ -262,127 +243,4 @@ pub(super) fn entry(member: &MemberStatus) -> Member {
 }
 
 #[cfg(test)]
-mod tests {
-    use cmq_admin::{Cluster, ClusterMember, MemberHealth, MembersAnswer};
-
-    use super::*;
-
-    /// A letter for each member: `o` is well, `u` unreachable, `c` corrupt, `f` full, `n` new and unreachable. The first one responds.
-    fn state(members: &str) -> State {
-        let mut answer = MembersAnswer {
-            volume: "v1".into(),
-            node: 1,
-            settled: true,
-            shards: 1,
-            replication_factor: 3,
-            ..Default::default()
-        };
-        let mut cluster = Cluster::default();
-        for (slot, letter) in (1..).zip(members.chars()) {
-            let (volume, address, node) = (format!("v{slot}"), format!("n{slot}:1"), u64::from(slot));
-            let (wanted, reachable, votes) = (true, !"un".contains(letter), (letter != 'n').into());
-            answer.members.push(MemberStatus {
-                slot,
-                volume,
-                address,
-                node,
-                wanted,
-                reachable,
-                votes,
-                ..Default::default()
-            });
-            let health =
-                MemberHealth { takes_sends: letter != 'f', damaged: letter == 'c', ..Default::default() };
-            cluster.members.push(ClusterMember {
-                node,
-                health: reachable.then_some(health),
-                ..Default::default()
-            });
-        }
-        State { answer, cluster }
-    }
-
-    fn refusal(state: &State, change: &str) -> String {
-        let mut plan = Plan::keeping(state);
-        let member = |slot| state.find(slot).unwrap();
-        let planned = match change.split_once(' ').unwrap() {
-            ("add", address) => plan.add(address, "new".into(), String::new()),
-            ("replace", slot) => plan.replace(member(slot), &member(slot).address, "new".into(), true),
-            ("claim", slot) => plan.replace(member(slot), &member(slot).address, "new".into(), false),
-            ("move", slot) => plan.replace(member(slot), "new:1", "new".into(), false),
-            ("address", slot) => plan.relocate(member(slot), Some("new:1"), None),
-            ("shards", shards) => plan.lay_out(shards.parse().ok(), None),
-            ("factor", factor) => plan.lay_out(None, factor.parse().ok()),
-            (_, slots) => {
-                slots.split(' ').for_each(|slot| plan.remove(member(slot)));
-                Ok(())
-            }
-        };
-        planned.and_then(|()| plan.check(state)).err().map(|error| error.to_string()).unwrap_or_default()
-    }
-
-    #[test]
-    fn what_endangers_the_quorum_is_refused() {
-        for (members, change, expected) in [
-            ("ooo", "remove 3", ""),
-            ("oou", "remove 3", ""),
-            ("oou", "remove 2", "member 3 (n3:1) is unreachable"),
-            ("oco", "remove 3", "member 2 (n2:1) has corrupt data"),
-            ("ofo", "remove 3", "has a full disk"),
-            ("ocu", "remove 3", "has corrupt data"),
-            ("ooouu", "remove 5", ""),
-            ("ooouu", "remove 4 5", ""),
-            ("ooouu", "remove 3 4", "member 5 (n5:1) is unreachable"),
-            ("ooo", "remove 1", "name a member that stays"),
-            ("ooo", "remove 1 2 3", "at least one member"),
-            ("ooo", "replace 3", ""),
-            ("ooo", "claim 3", "is healthy"),
-            ("oou", "claim 3", ""),
-            ("ooo", "address 2", ""),
-            ("onn", "address 1", ""),
-            ("oou", "address 2", "member 3 (n3:1) is unreachable"),
-            ("ooo", "move 3", "is healthy"),
-            ("ooc", "move 3", ""),
-            ("oou", "move 3", ""),
-            ("ooo", "replace 1", "name a member that stays"),
-            ("ocu", "replace 3", ""),
-            ("ooouu", "replace 4", ""),
-            ("oou", "replace 2", "member 3 (n3:1) is unreachable"),
-            ("fcf", "add n4:1", ""),
-            ("oou", "add n4:1", "is unreachable"),
-            ("oou", "add n3:1", "cmq members replace 3"),
-            ("ooooooooo", "add n10:1", "at most 9"),
-            ("oou", "shards 2", "is unreachable"),
-            ("ooo", "shards 0", "cannot be removed"),
-            ("oooo", "factor 5", "needs 5 members"),
-            ("ooooo", "factor 4", "3 or 5"),
-            ("ooooo", "factor 5", ""),
-        ] {
-            let refusal = refusal(&state(members), change);
-            let is_right = refusal.contains(expected) && refusal.is_empty() == expected.is_empty();
-            assert!(is_right, "{change} of {members}: {refusal}");
-        }
-    }
-
-    #[test]
-    fn a_removal_that_is_stuck_can_be_taken_back() {
-        let mut state = state("ofoo");
-        (state.answer.settled, state.answer.members[3].wanted) = (false, false);
-        assert!(state.leaving("n3:1").is_none());
-        let mut plan = Plan::keeping(&state);
-        plan.keep(state.leaving("n4:1").unwrap());
-        plan.check(&state).unwrap();
-        assert_eq!(plan.request.members, Vec::from_iter(state.answer.members.iter().map(entry)));
-    }
-
-    #[test]
-    fn during_a_change_only_an_unreachable_member_can_go() {
-        let mut state = state("ooou");
-        state.answer.settled = false;
-        assert_eq!([refusal(&state, "remove 4"), refusal(&state, "replace 4")], ["", ""]);
-        state.answer.members[3].reachable = true;
-        for change in ["remove 4", "replace 4", "add n5:1", "shards 4"] {
-            assert!(refusal(&state, change).contains("still in progress"), "{change}");
-        }
-    }
-}
+mod tests;

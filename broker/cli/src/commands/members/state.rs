@@ -62,6 +62,44 @@ impl State {
         self.cluster.members.iter().find(|other| other.node == member.node)?.health
     }
 
+    /// The shards in which a member votes. A broker of 0.5.0 counts them together with the catalogue.
+    pub(super) fn shard_votes(&self, member: &MemberStatus) -> u16 {
+        member.shard_votes.unwrap_or(member.votes.min(self.answer.shards))
+    }
+
+    /// Whether a member has yet to get its copy, or has no vote in any shard while a change is in progress.
+    pub(super) fn is_joining(&self, member: &MemberStatus) -> bool {
+        member.fills > 0 || !self.answer.settled && self.shard_votes(member) == 0
+    }
+
+    /// A member that is being removed, and whose vote is still needed.
+    pub(super) fn voting_leaver(&self) -> Option<&MemberStatus> {
+        self.answer.members.iter().find(|member| !member.wanted && member.votes > 0)
+    }
+
+    /// A sentence that says how to get out of the change in progress, with a space before it. Empty if nobody waits for a copy.
+    pub(super) fn way_out(&self) -> String {
+        let filling = Vec::from_iter(self.wanted().filter(|member| member.fills > 0));
+        let is_stuck = |member: &&&MemberStatus| self.trouble(member).is_some();
+        let Some(first) = filling.iter().find(is_stuck).or(filling.first()) else { return String::new() };
+        let replace = format!("`cmq members replace {}` to give that member another volume", first.slot);
+        match self.voting_leaver() {
+            Some(leaver) if leaver.reachable => {
+                format!(" To take the removal back, run `cmq members add {}`.", leaver.address)
+            }
+            Some(_) => String::new(),
+            None if self.answer.degraded => format!(" If the copy is stuck, run {replace}."),
+            None => {
+                let slots = Vec::from_iter(filling.iter().map(|member| member.slot.to_string())).join(" ");
+                let factor = match self.answer.replication_factor {
+                    5 => " `cmq members layout --replication-factor 3` takes a raised factor back.",
+                    _ => "",
+                };
+                format!(" If the copy is stuck, run `cmq members remove {slots}`, or {replace}.{factor}")
+            }
+        }
+    }
+
     /// Why the cluster cannot rely on a member, as the end of a sentence about it.
     pub(super) fn trouble(&self, member: &MemberStatus) -> Option<&'static str> {
         match self.health(member) {
@@ -77,8 +115,10 @@ impl State {
         let header = ["SLOT", "ADDRESS", "ZONE", "VOLUME", "VOTES", "STORES", "STATE"];
         let mut lines = table(header, members.iter().map(|member| self.row(member)));
         let progress = match (degraded, settled, self.wanted().find(|member| !member.reachable)) {
-            (true, ..) => "A replaced volume does not vote yet, so stop no other member.".into(),
-            (false, false, _) => "A change is in progress.".into(),
+            (true, ..) => {
+                format!("A replaced volume does not vote yet, so stop no other member.{}", self.way_out())
+            }
+            (false, false, _) => format!("A change is in progress.{}", self.way_out()),
             (false, true, Some(member)) => {
                 format!("No change is in progress, but {} is unreachable.", name(member))
             }
@@ -107,10 +147,20 @@ impl State {
             cell(Some(&member.address).filter(|address| !address.is_empty())),
             cell(Some(&member.zone).filter(|zone| !zone.is_empty())),
             member.volume.clone(),
-            if member.votes > 0 { "yes" } else { "no" }.into(),
+            self.votes(member),
             count(member.holds.into(), "shard"),
             state.unwrap_or_else(|| "ok".into()),
         ]
+    }
+
+    /// `yes` if a member votes in all shards that it is to store.
+    fn votes(&self, member: &MemberStatus) -> String {
+        match (self.shard_votes(member), member.holds + member.fills) {
+            (0, _) if member.votes == 0 => "no".into(),
+            (0, _) => "catalogue only".into(),
+            (votes, shards) if votes < shards => format!("in {votes} of {shards}"),
+            _ => "yes".into(),
+        }
     }
 }
 

@@ -23,13 +23,15 @@ enum Awaited {
     Work(String),
     /// It may never come without a person's help.
     Obstacle(String),
+    /// The same for a full disk. Its broker frees what it has copied and tries again, so this comes and goes.
+    Room(String),
 }
 
 /// The final state. Nothing if obstacles have lasted for `patience`.
 pub(super) async fn until_done(client: &Client, plan: &Plan, patience: Duration) -> Option<State> {
     let _spinner = progress("Changing the cluster");
     let (mut shown, mut blocked_since) = (String::new(), None);
-    let mut released = BTreeSet::new();
+    let (mut released, mut way_out) = (BTreeSet::new(), String::new());
     loop {
         let awaited = match timeout(POLL_TIMEOUT, State::fetch(client)).await {
             Ok(Ok(state)) => {
@@ -39,6 +41,7 @@ pub(super) async fn until_done(client: &Client, plan: &Plan, patience: Duration)
                         note(format_args!("The cluster no longer needs {}: you can stop it.", name(leaver)));
                     }
                 }
+                way_out = state.way_out();
                 let Some(awaited) = awaited(plan, &state) else { return Some(state) };
                 awaited
             }
@@ -51,9 +54,10 @@ pub(super) async fn until_done(client: &Client, plan: &Plan, patience: Duration)
             }
             Err(_) => Awaited::Obstacle("the broker that you asked to respond".into()),
         };
-        let (Awaited::Work(what) | Awaited::Obstacle(what)) = &awaited;
+        let (Awaited::Work(what) | Awaited::Obstacle(what) | Awaited::Room(what)) = &awaited;
         if *what != shown {
-            note(format_args!("Waiting for {what}."));
+            let advice = if matches!(awaited, Awaited::Room(_)) { way_out.as_str() } else { "" };
+            note(format_args!("Waiting for {what}.{advice}"));
             shown.clone_from(what);
         }
         if matches!(awaited, Awaited::Work(_)) {
@@ -61,7 +65,7 @@ pub(super) async fn until_done(client: &Client, plan: &Plan, patience: Duration)
         } else if blocked_since.get_or_insert_with(Instant::now).elapsed() >= patience {
             note(format_args!(
                 "Gave up after {patience:?} of waiting for {what}. The change stays in force, and `cmq members` shows how far \
-                 it is. Check the addresses and the brokers' logs."
+                 it is. Check the addresses and the brokers' logs.{way_out}"
             ));
             return None;
         }
@@ -70,7 +74,7 @@ pub(super) async fn until_done(client: &Client, plan: &Plan, patience: Duration)
 }
 
 fn awaited(plan: &Plan, state: &State) -> Option<Awaited> {
-    use Awaited::{Obstacle, Work};
+    use Awaited::{Obstacle, Room, Work};
     let answer = &state.answer;
     if !state.wanted().map(entry).eq(plan.request.members.iter().cloned()) {
         return Some(Obstacle("the planned members: the cluster lists others".into()));
@@ -86,7 +90,7 @@ fn awaited(plan: &Plan, state: &State) -> Option<Awaited> {
     }
     let copying = |member: &MemberStatus, what: &str| match state.health(member) {
         _ if !member.reachable => silent(member),
-        Some(health) if !health.takes_sends => Obstacle(format!("room on the disk of {}", name(member))),
+        Some(health) if !health.takes_sends => Room(format!("room on the disk of {}", name(member))),
         _ => Work(format!("{} to {what}", name(member))),
     };
     if let Some(member) = state.wanted().find(|member| member.fills > 0) {

@@ -42,6 +42,7 @@ pub(super) async fn lines(client: &Client, queue: &QueueDetails) -> Vec<String> 
         ("State", Some(state)),
         ("Messages", Some(format!("{ready} ready, {in_flight} in flight, {delayed} delayed"))),
         ("Oldest", counts.oldest_age_ms.map(|ms| format!("sent {} ago", age(ms)))),
+        ("Longest wait", counts.longest_wait_ms.map(age)),
         ("Consumers", consumers.as_ref().map(describe_consumers)),
         (
             "Traffic",
@@ -152,6 +153,11 @@ fn delivery(queue: &QueueDetails) -> String {
     text.extend(settings.retry_backoff.as_ref().map(|backoff| {
         format!(", retries after {} to {}", duration(backoff.min_seconds), duration(backoff.max_seconds))
     }));
+    text.extend(
+        settings
+            .receives_per_second
+            .map(|rate| format!(", at most {} a second", count(rate.into(), "message"))),
+    );
     text
 }
 

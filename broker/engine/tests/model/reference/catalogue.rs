@@ -19,6 +19,10 @@ impl Model {
         attributes: &QueueAttributes,
         (held, now): (u64, u64),
     ) {
+        let rate = attributes.settings.receives_per_second;
+        let with_same_rate =
+            self.queues.get(&id).filter(|it| it.attributes.settings.receives_per_second == rate);
+        let delivered_ms = with_same_rate.map(|queue| queue.delivered_ms.clone()).unwrap_or_default();
         let is_purge = self.queues.get(&id).is_some_and(|queue| queue.epoch < epoch);
         let removed =
             if is_purge { self.remove(id, RemovalCause::Purged, held, now) } else { Removed::new() };
@@ -44,7 +48,7 @@ impl Model {
         if self.is_version_5 && attributes.settings.retention_seconds < queue.own_retention_seconds {
             queue.floor = super::Floor::default();
         }
-        queue.attributes = attributes.clone();
+        (queue.attributes, queue.delivered_ms) = (attributes.clone(), delivered_ms);
         for at in (0..queue.messages.len()).filter(|_| has_other_backoff) {
             let Message { state, receive_count, waits_ms, .. } = queue.messages[at];
             if let State::Leased(until_ms) = state

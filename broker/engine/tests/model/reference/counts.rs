@@ -3,7 +3,28 @@
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 
-use super::{Line, Message, Model, State};
+use super::{Line, Message, Model, Queue, State};
+
+impl Queue {
+    /// Checks that no wait is longer than a message has been due, and that a ready message shows one. Cases of their own check backoffs.
+    fn check_wait(&self, counts: &Counts, now: u64) {
+        let due_ms = |message: &Message| {
+            let moved_ms = message.dead_letter.map_or(0, |dead_letter| dead_letter.moved_ms);
+            let delayed_until_ms = if self.was_hurried { 0 } else { message.due_ms };
+            // A second rewind takes over the lane of the first, with its time.
+            let rewound_ms = if self.is_mixed { 0 } else { message.rewound_ms };
+            message.sent_ms.max(moved_ms).max(delayed_until_ms).max(rewound_ms)
+        };
+        let earliest_ms = self.messages.iter().map(due_ms).min();
+        match counts.waiting_since_ms {
+            Some(since_ms) => assert!(
+                earliest_ms.is_some_and(|earliest_ms| (earliest_ms..=now).contains(&since_ms)),
+                "{counts:?} at {now}, but none was due before {earliest_ms:?}"
+            ),
+            None => assert!(counts.active == 0 || self.is_fifo() || self.lines().len() > 100, "{counts:?}"),
+        }
+    }
+}
 
 impl Model {
     /// Checks how many bodies a shard says that it needs. With one too many, its backups would fail.
@@ -49,6 +70,7 @@ impl Model {
         let is_seen = |message: &Message| self.version_6_from.is_some_and(|first| message.body >= first);
         if queue.messages.iter().all(is_seen) {
             assert!(counts.oldest_ms <= oldest_ms, "{counts:?} hides a message of {oldest_ms:?}");
+            queue.check_wait(&counts, now);
         }
         // Where all came by sends, and no page is missing, it is exact.
         let is_in_order = |message: &Message| message.line != Line::Rewound;

@@ -39,10 +39,12 @@ impl Model {
         {
             return self.adopt(moved);
         }
-        let shares_lanes = self.shares_lanes();
+        let (shares_lanes, is_version_6) = (self.shares_lanes(), self.version_6_from.is_some());
         let queue = self.queues.get_mut(&id).expect("it was there above");
         let is_leased = |message: &Message| message.is_leased(now);
         let room = u64::from(queue.attributes.settings.max_in_flight).saturating_sub(queue.count(is_leased));
+        let rate = queue.attributes.settings.receives_per_second.filter(|_| is_version_6);
+        let room = rate.map_or(room, |rate| room.min(queue.allowance(rate, now)));
         let (deliveries, next_bytes) = match outcome {
             Outcome::Received { deliveries, next_bytes, .. } => (deliveries, u64::from(*next_bytes)),
             other => panic!("a receive answered {other:?}"),
@@ -59,6 +61,10 @@ impl Model {
             if is_exact && !may_share {
                 queue.check_turn(delivery, &leased, deliveries.get(at + 1), now);
             }
+            if is_exact && is_version_6 && !shares_lanes {
+                queue.check_fairness(delivery, &leased, now);
+            }
+            queue.delivered_ms.extend(rate.map(|_| now));
             queue.hand_out(delivery, now, now + visibility_ms, self.is_version_3 && queue.is_fifo());
             leased.insert(delivery.body);
             self.handles.push((delivery.id, delivery.body));
@@ -110,6 +116,24 @@ impl Queue {
         for other in self.lines().iter().filter(|other| *other != line) {
             let waits = self.head(other, leased, now).is_some();
             assert!(!waits || other.priority() <= line.priority(), "{other:?} waits behind {line:?}");
+        }
+    }
+
+    /// Checks that no group of a standard queue has fewer leases than the one that is served, unless it is less urgent.
+    fn check_fairness(&self, delivery: &Delivery, leased: &BTreeSet<BodyRef>, now: u64) {
+        let line = &self.find(delivery).line;
+        if self.is_fifo() || self.was_crowded || *line == Line::Rewound {
+            return;
+        }
+        let leases = |line: &Line| {
+            let is_out = |message: &Message| message.is_leased(now) || leased.contains(&message.body);
+            self.count(|message| message.line.group() == line.group() && is_out(message))
+        };
+        let is_rival = |other: &&Line| other.group() != line.group() && other.priority() == line.priority();
+        let own = leases(line);
+        for other in self.lines().iter().filter(is_rival).filter(|_| own > 0) {
+            let is_passed_over = leases(other) < own && self.head(other, leased, now).is_some();
+            assert!(!is_passed_over, "{other:?} waits behind {line:?}, which has {own} leases");
         }
     }
 

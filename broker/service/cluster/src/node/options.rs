@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cmq_peers::PeerAddress;
 use cmq_storage::options::Place;
+use cmq_storage::{StoreError, free_bytes_once_open};
 
 /// What a node needs of the broker's flags.
 #[derive(Clone, Debug)]
@@ -34,4 +35,14 @@ pub struct NodeOptions {
     pub farewell_ms: u64,
     /// Whether queue time advances only by admin calls.
     pub is_clock_manual: bool,
+}
+
+impl NodeOptions {
+    /// The free space of a volume that is not open yet. It blocks.
+    ///
+    /// # Errors
+    /// The file system does not answer.
+    pub fn free_bytes(&self) -> Result<u64, StoreError> {
+        free_bytes_once_open(&self.data_dir, self.data_place)
+    }
 }

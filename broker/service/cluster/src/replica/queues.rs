@@ -28,6 +28,8 @@ pub struct QueueReading {
     pub expiry: Option<Expiry>,
     /// The expired messages that its trash lanes still have.
     pub expired_in_trash: u64,
+    /// Whether consumers take all that its `receivesPerSecond` allows.
+    pub is_at_rate: bool,
 }
 
 /// The message groups of a FIFO queue that wait for one message.
@@ -89,6 +91,7 @@ impl Replica {
                 expired_in_trash: shards()
                     .filter_map(|it| Some(it.trash_lanes(it.epoch(queue)?).expired))
                     .sum(),
+                is_at_rate: driver.is_at_rate(queue),
             }
         };
         self.read_each(queues, read).await
@@ -184,10 +187,13 @@ impl Replica {
         self.node.query(move |driver| driver.redrive_progress(queue)).await
     }
 
-    /// It looks at [`STEP_LOOKS_MAX`] groups at most.
-    pub async fn demand(&self, queue: QueueId) -> Queried<Demand> {
+    /// The demand, and whether consumers take all that `receivesPerSecond` allows. It looks at [`STEP_LOOKS_MAX`] groups at most.
+    pub async fn demand(&self, queue: QueueId) -> Queried<(Demand, bool)> {
         let _permit = self.client_queries.acquire().await;
-        self.node.query(move |driver| Demand::of(queue, driver.shard_machines(), STEP_LOOKS_MAX)).await
+        let read = move |driver: &Driver<Token>| {
+            (Demand::of(queue, driver.shard_machines(), STEP_LOOKS_MAX), driver.is_at_rate(queue))
+        };
+        self.node.query(read).await
     }
 
     /// The blocked ones among the next [`STEP_LOOKS_MAX`] groups of a shard, and where to go on.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_engine::catalogue::Catalogue;
+use cmq_engine::catalogue::{Catalogue, Layout};
 use cmq_engine::message::QueueEpoch;
 use cmq_engine::shard::{Shard, TrashLanes};
 use cmq_replication::NodeId;
@@ -41,13 +41,19 @@ pub(crate) struct Space {
 
 /// What the messages of a shard take on each of its volumes.
 #[derive(Default)]
-struct Stored {
-    live_bytes: u64,
-    trash_bytes: u64,
+pub(crate) struct Stored {
+    pub(crate) live_bytes: u64,
+    pub(crate) trash_bytes: u64,
     excess_bytes: u64,
 }
 
 impl Replica {
+    /// Who is to store each shard, and what each one takes. It reads the shards in pages.
+    pub(crate) async fn backlog(&self) -> Queried<(Layout, Vec<Stored>)> {
+        let layout = self.node.query(|driver| driver.catalogue().map(Catalogue::layout)).await?;
+        Ok((layout.unwrap_or_default(), self.read_shards(read_shard).await?))
+    }
+
     /// It reads the shards in pages.
     pub(crate) async fn space(&self) -> Queried<Space> {
         let own = self.node.id();

@@ -3,6 +3,7 @@
 use cmq_engine::attributes::{DelayError, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_engine::catalogue::MEMBERS_MAX;
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX};
+use cmq_model::memory::Shortfall;
 
 /// The kind of an error. Each protocol has a code for each class, and names only the errors for which it has a better one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +42,9 @@ pub enum ServiceError {
     /// As many queues as the Broker takes.
     #[error("the limit of {0} queues is reached")]
     TooManyQueues(usize),
+    /// More queues or shards would not fit into the memory of the smallest member.
+    #[error(transparent)]
+    QueueMemoryFull(Shortfall),
     /// Calls may not create queues (`--api-queues deny`).
     #[error("queue {0} does not exist, and this broker takes only declared queues (--api-queues deny)")]
     QueuesAreDeclared(String),
@@ -86,6 +90,11 @@ pub enum ServiceError {
     /// Whether a queue is FIFO is fixed when it is created.
     #[error("queue {0} exists, and whether it is FIFO cannot be changed, nor the scope of its deduplication")]
     KindIsFixed(String),
+    /// The queue has a setting, named here, that members of the last release could not read.
+    #[error(
+        "{0} needs engine version 6, which begins by itself after the upgrade; leave it out until then, or run `cmq upgrade finish`"
+    )]
+    EngineWaits(&'static str),
     /// Deleted messages would be kept longer than messages live.
     #[error("queue {0} has a rewind time above its retention time")]
     RewindAboveRetention(String),
@@ -234,10 +243,12 @@ impl ServiceError {
             | Self::InUseAsDeadLetterQueue(_)
             | Self::PurgedTooSoon(..)
             | Self::KindIsFixed(_)
+            | Self::EngineWaits(_)
             | Self::Declared(..)
             | Self::QueueChanged(_)
             | Self::QueueClosed(_) => Class::Conflict,
             Self::TooManyQueues(_)
+            | Self::QueueMemoryFull(_)
             | Self::LabelsTooLarge(_)
             | Self::HeapFull
             | Self::TooManyInFlightOrDelayed

@@ -110,12 +110,16 @@ impl Run<'_> {
     ) -> (Vec<(StepId, &'w Put<DeclaredSubscription, Subscription>)>, HashSet<ObjectRef>) {
         let losing: HashSet<_> =
             work.removed_subscriptions.iter().filter_map(|(_, it)| self.open_topic_of(it)).collect();
+        // Beyond the limit of its memory, a broker would refuse the replacement after the removal too.
+        let memory = self.declarations.core.cluster.replica.queue_memory().await;
+        let removal_frees_room = memory.is_ok_and(|memory| memory.check().is_ok());
         let (mut later, mut unreplaced) = (Vec::new(), HashSet::new());
         for (step, put @ (item, old)) in &work.subscriptions {
             let topic = REALM.object(&item.topic.namespace, &item.topic.name);
             if losing.contains(&topic) {
                 let Err(problem) = call.put_subscription(item, old.clone()).await else { continue };
-                unreplaced.extend((problem.code != ProblemCode::Limit).then_some(topic));
+                let needs_removal = problem.code == ProblemCode::Limit && removal_frees_room;
+                unreplaced.extend((!needs_removal).then_some(topic));
             }
             later.push((*step, put));
         }

@@ -19,6 +19,7 @@ use cmq_admin::topics::{DeclaredSubscription, DeclaredTopic, ObjectName, TopicWi
 use cmq_admin::{AppliedObject, ApplyAction, FieldChange, Loss};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{ObjectRef, QueueEntry};
+use cmq_model::memory::QueueMemory;
 use cmq_topics::omission::Guarded;
 use cmq_topics::{Subscription, Topic};
 
@@ -73,6 +74,16 @@ impl Plan {
     /// The losses that the old files would undo.
     pub fn minor_losses(&self) -> &[Loss] {
         &self.minor
+    }
+
+    /// Refuses every creation, if what the plan leaves would not fit into memory.
+    pub(super) fn check_memory(&mut self, present: QueueMemory) {
+        let count = |action| self.steps.iter().filter(|step| step.action == action).count() as u64;
+        let queues = (present.queues + count(ApplyAction::Create)).saturating_sub(count(ApplyAction::Delete));
+        let Err(shortfall) = (QueueMemory { queues, ..present }).check() else { return };
+        for step in self.steps.iter_mut().filter(|step| step.action == ApplyAction::Create) {
+            step.problem.get_or_insert_with(|| shortfall.to_string());
+        }
     }
 }
 

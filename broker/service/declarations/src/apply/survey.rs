@@ -29,6 +29,8 @@ pub struct Present {
     pub(super) copies: HashMap<QueueId, u64>,
     /// Why the broker may not push to the new endpoint of a wanted Subscription.
     pub(super) refused_endpoints: HashMap<ObjectName, String>,
+    /// Why the engine version in force cannot take the settings of a wanted queue, by its name.
+    pub(super) too_new: HashMap<Box<str>, ServiceError>,
     pub(super) account: AccountId,
 }
 
@@ -62,6 +64,13 @@ impl Declarations<'_> {
             Some((object.clone(), self.core.topics.check_target(target, Some(&owner)).err()?.to_string()))
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
+        let mut too_new = HashMap::new();
+        for queue in &wanted.queues {
+            match self.core.cluster.check_engine_knows(&queue.definition.settings).await {
+                Err(error @ ServiceError::EngineWaits(_)) => _ = too_new.insert(queue.name.clone(), error),
+                checked => checked?,
+            }
+        }
         Ok(Present {
             queues,
             counts,
@@ -70,6 +79,7 @@ impl Declarations<'_> {
             subscriptions,
             copies,
             refused_endpoints,
+            too_new,
             account: self.cluster().account(),
         })
     }

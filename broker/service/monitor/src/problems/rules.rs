@@ -17,7 +17,7 @@ use cmq_queues::claims::FalseClaim;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
-/// The age from which a backlog is a problem. The alert `CmqQueueOldestMessage` has the same threshold.
+/// The wait from which a backlog is a problem. The alert `CmqQueueOldestMessage` has the same threshold.
 const BACKLOG_AGE_MAX_MS: u64 = HOUR_MS;
 /// A loss stays listed for a week, so that one in a holiday is seen after it.
 const LOSS_SHOWN_MS: u64 = 7 * DAY_MS;
@@ -106,25 +106,21 @@ impl Findings {
         }
     }
 
-    fn check_backlog(
-        &mut self,
-        queue: &Subject,
-        attributes: &QueueAttributes,
-        QueueReading { counts, .. }: &QueueReading,
-    ) {
-        let age_ms = counts.oldest_ms.map_or(0, |sent_ms| self.since(sent_ms));
-        let waited_ms = age_ms.saturating_sub(u64::from(attributes.settings.delay_seconds) * 1_000);
-        // The oldest message may be a delayed one, so its age says nothing against consumers that are at work.
-        let may_be_delay = counts.delayed > 0 && counts.in_flight > 0;
-        if counts.active == 0 || waited_ms < BACKLOG_AGE_MAX_MS || may_be_delay {
+    fn check_backlog(&mut self, queue: &Subject, attributes: &QueueAttributes, reading: &QueueReading) {
+        let (counts, settings) = (&reading.counts, &attributes.settings);
+        let waited_ms = counts.waiting_since_ms.map_or(0, |since_ms| self.since(since_ms));
+        if counts.active == 0 || waited_ms < BACKLOG_AGE_MAX_MS {
             return;
         }
-        let (cause, remedy) = match counts.in_flight {
-            _ if attributes.settings.paused => ("the queue is paused", "Resume it."),
-            0 => ("nothing is in flight", "Start its consumers."),
-            _ => ("consumers are behind", "Add consumers, or find the slow ones."),
+        let rate = settings.receives_per_second.filter(|_| reading.is_at_rate);
+        let held_back = rate.map(|rate| format!("its `receivesPerSecond` of {rate} is the limit"));
+        let (cause, remedy) = match held_back.as_deref() {
+            _ if settings.paused => ("the queue is paused", "Resume it."),
+            Some(cause) => (cause, "Raise it, or send less. More consumers would not help."),
+            None if counts.in_flight == 0 => ("nothing is in flight", "Start its consumers."),
+            None => ("consumers are behind", "Add consumers, or find the slow ones."),
         };
-        self.add_old_backlog(queue, counts.active, age_ms, cause, remedy);
+        self.add_old_backlog(queue, counts.active, waited_ms, cause, remedy);
     }
 
     /// `parts` are its outbox and its parked copies.

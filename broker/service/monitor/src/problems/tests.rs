@@ -121,34 +121,44 @@ fn each_fault_of_a_cluster_has_its_kind() {
     );
 }
 
+/// What is found of a queue an hour after the start of the clock.
+fn of_queue(settings: QueueSettings, reading: &QueueReading) -> Vec<ListedProblem> {
+    let (mut findings, queue) = (Findings::new(HOUR_MS), Subject::queue(None, "q"));
+    findings.check_queue(&queue, &QueueAttributes::from(settings), reading, BlockedGroups::default(), false);
+    findings.into_sorted()
+}
+
 #[test]
 fn a_delay_is_no_old_backlog() {
-    let of = |attributes: QueueAttributes, counts: Counts| {
-        let reading = QueueReading { counts, ..QueueReading::default() };
-        let queue = Subject::queue(None, "q");
-        found(HOUR_MS, |findings| {
-            findings.check_queue(&queue, &attributes, &reading, BlockedGroups::default(), false)
-        })
-    };
-    let (plain, old) =
-        (QueueAttributes::default, Counts { active: 1, oldest_ms: Some(0), ..Counts::default() });
-    assert_eq!(of(plain(), old), [ProblemKind::OldBacklog]);
-    assert_eq!(of(plain(), Counts { oldest_ms: Some(1), ..old }), []);
+    let of =
+        |settings, counts| kinds(&of_queue(settings, &QueueReading { counts, ..QueueReading::default() }));
+    let plain = QueueSettings::default();
+    let old = Counts { active: 1, oldest_ms: Some(0), waiting_since_ms: Some(0), ..Counts::default() };
+    assert_eq!(of(plain, old), [ProblemKind::OldBacklog]);
+    assert_eq!(of(plain, Counts { waiting_since_ms: Some(1), ..old }), []);
+    assert_eq!(of(plain, Counts { active: 0, delayed: 1, waiting_since_ms: None, ..old }), []);
+    assert_eq!(of(plain, Counts { delayed: 1, in_flight: 1, ..old }), [ProblemKind::OldBacklog]);
     assert_eq!(
-        of(
-            QueueAttributes { settings: QueueSettings { delay_seconds: 900, ..plain().settings }, ..plain() },
-            old
-        ),
-        []
-    );
-    assert_eq!(of(plain(), Counts { active: 0, delayed: 1, ..old }), []);
-    assert_eq!(of(plain(), Counts { delayed: 1, in_flight: 1, ..old }), []);
-    assert_eq!(
-        of(QueueAttributes { settings: QueueSettings { paused: true, ..plain().settings }, ..plain() }, old),
+        of(QueueSettings { paused: true, ..plain }, old),
         [ProblemKind::OldBacklog, ProblemKind::Paused]
     );
     assert_eq!(
-        of(plain(), Counts { late_work_s: Some(90), ..Counts::default() }),
+        of(plain, Counts { late_work_s: Some(90), ..Counts::default() }),
         [ProblemKind::LateConsumers]
     );
+}
+
+#[test]
+fn the_rate_explains_a_backlog_only_while_consumers_use_it_up() {
+    let settings = QueueSettings { receives_per_second: Some(5), ..QueueSettings::default() };
+    for (is_at_rate, in_flight, cause) in [
+        (true, 0, "its `receivesPerSecond` of 5 is the limit"),
+        (true, 1, "its `receivesPerSecond` of 5 is the limit"),
+        (false, 0, "nothing is in flight"),
+        (false, 1, "consumers are behind"),
+    ] {
+        let counts = Counts { active: 9, in_flight, waiting_since_ms: Some(0), ..Counts::default() };
+        let problems = of_queue(settings, &QueueReading { counts, is_at_rate, ..QueueReading::default() });
+        assert_eq!(problems[0].summary, format!("q has 9 messages waiting for up to 60 minutes; {cause}."));
+    }
 }

@@ -145,7 +145,7 @@ impl Recorder {
             subscriptions.map(|(id, count)| count.saturating_sub(*self.dead_letters.get(id).unwrap_or(&0)));
         let columns = [
             stored(counts),
-            sample.now_ms.saturating_sub(counts.oldest_ms.unwrap_or(sample.now_ms)) / 1_000,
+            sample.now_ms.saturating_sub(counts.waiting_since_ms.unwrap_or(sample.now_ms)) / 1_000,
             totals.sent.saturating_sub(before.sent),
             totals.received.saturating_sub(before.received),
             totals.deleted.saturating_sub(before.deleted),

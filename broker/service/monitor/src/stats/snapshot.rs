@@ -23,7 +23,7 @@ const REUSED_FOR: Duration = Duration::from_secs(2);
 pub enum Ranking {
     /// The largest backlog first.
     Backlog,
-    /// The oldest message first.
+    /// The longest wait first.
     Age,
 }
 
@@ -32,7 +32,7 @@ impl Ranking {
     fn rank(self, stats: &QueueStats) -> u64 {
         match self {
             Self::Backlog => u64::MAX - stored(&stats.counts),
-            Self::Age => stats.counts.oldest_ms.unwrap_or(u64::MAX),
+            Self::Age => stats.counts.waiting_since_ms.unwrap_or(u64::MAX),
         }
     }
 }

@@ -45,6 +45,8 @@ impl Monitor<'_> {
                 expired: of_queue.expired,
                 ..Totals::default()
             };
+            // A copy waits from its publish on. What delays it is the backoff after a failed delivery, which its subscriber must see.
+            let counts = Counts { waiting_since_ms: counts.oldest_ms, ..counts };
             Reading {
                 id: flow.queue,
                 stats: QueueStats { counts, totals, waiting: 0 },

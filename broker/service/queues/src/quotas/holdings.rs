@@ -29,6 +29,9 @@ const CAPACITIES: [(Resource, usize); 4] = [
     (Resource::SettingsBytes, LABELS_ALL_BYTES_MAX),
 ];
 
+/// The resources that are entries of the catalogue. They also draw on the same memory.
+const KINDS: [Resource; 3] = [Resource::Queues, Resource::Topics, Resource::Subscriptions];
+
 /// Indexed by [`Resource`].
 type Amounts = [usize; CAPACITIES.len()];
 
@@ -116,11 +119,14 @@ impl Holdings {
         self.lock().by_tenant.contains_key(namespace)
     }
 
+    /// The memory of the brokers has room for `entries_max` entries of all kinds together.
+    ///
     /// # Errors
     /// A resource that `is_limited` would grow beyond the tenant's share, which comes with it.
     pub(super) fn reserve(
         &self,
         charge: Charge,
+        entries_max: usize,
         is_limited: impl Fn(Resource) -> bool,
     ) -> Result<Reservation<'_>, (Resource, usize)> {
         let mut tally = self.lock();
@@ -130,8 +136,15 @@ impl Holdings {
             .and_then(|tenant| tally.by_tenant.get(tenant))
             .copied()
             .unwrap_or_default();
+        let tenants = tally.by_tenant.len();
+        let entries = |amounts: &Amounts| KINDS.iter().map(|kind| amounts[*kind as usize]).sum::<usize>();
+        let entries_share = tenant_share(entries_max, entries(&tally.total) - entries(&own), tenants);
+        let entries_left = entries_share.saturating_sub(entries(&own));
         for (at, (resource, capacity)) in CAPACITIES.into_iter().enumerate() {
-            let share = tenant_share(capacity, tally.total[at] - own[at], tally.by_tenant.len());
+            let mut share = tenant_share(capacity, tally.total[at] - own[at], tenants);
+            if KINDS.contains(&resource) {
+                share = share.min(own[at] + entries_left);
+            }
             if charge.amounts[at] > 0 && own[at] + charge.amounts[at] > share && is_limited(resource) {
                 return Err((resource, share));
             }
@@ -194,7 +207,9 @@ mod tests {
         for (kind, capacity) in &CAPACITIES[..3] {
             let holdings = Holdings::default();
             let reserve = |tenant: usize| {
-                holdings.reserve(Charge::new(Some(&tenant.to_string()), *kind, 0), |_| true).ok()
+                holdings
+                    .reserve(Charge::new(Some(&tenant.to_string()), *kind, 0), 3 * capacity, |_| true)
+                    .ok()
             };
             let fill = |tenant| Vec::from_iter(std::iter::from_fn(|| reserve(tenant)));
             let present = Vec::from_iter((0..100).map(reserve));

@@ -62,8 +62,8 @@ impl QueueCore {
             (&self.holdings, self.quotas.ledger().map(|ledger| ledger.policy().limits(tenant)));
         let has_quota =
             |resource| resource == Resource::Queues && limits.is_some_and(|limits| limits.queues.is_some());
-        holdings.reserve(Charge::new(Some(tenant), kind, bytes).beyond(old), |resource| {
-            self.has_shares() && !has_quota(resource)
-        })
+        let charge = Charge::new(Some(tenant), kind, bytes).beyond(old);
+        let entries_max = self.cluster.replica.queues_max() as usize;
+        holdings.reserve(charge, entries_max, |resource| self.has_shares() && !has_quota(resource))
     }
 }

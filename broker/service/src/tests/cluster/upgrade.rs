@@ -3,8 +3,10 @@
 use std::path::Path;
 
 use cmq_cluster::Rules;
+use cmq_cluster::types::ServiceError;
 use cmq_cluster::upgrade::FinishError;
-use cmq_engine::catalogue::Member;
+use cmq_engine::attributes::QueueSettings;
+use cmq_engine::catalogue::{Labels, Member};
 use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
 use cmq_replication::driver::Config;
 
@@ -26,6 +28,18 @@ async fn earlier_upgrades_end_at_once_and_the_latest_keeps_its_wait() {
         assert_eq!(service.cluster().engine().await.unwrap().0, engine.max(SERVED_SINCE));
         assert!(service.cores.cluster.replica.all_groups_have_reached(SERVED_SINCE).await.unwrap());
     }
+}
+
+#[tokio::test]
+async fn a_receive_rate_is_refused_until_the_upgrade_is_finished() {
+    let dir = tempfile::tempdir().unwrap();
+    let TestNode { service, .. } = &start_on(dir.path(), SERVED_SINCE).await;
+    let settings = QueueSettings { receives_per_second: Some(5), ..QueueSettings::default() };
+    let create = || service.declarations().create_queue("q", settings.into(), Labels::default(), None);
+    assert_eq!(create().await, Err(ServiceError::EngineWaits("receivesPerSecond")));
+    service.cluster().finish_upgrade().await.unwrap();
+    create().await.unwrap();
+    assert_eq!(service.queues().find("q").await.unwrap().attributes.settings, settings);
 }
 
 #[tokio::test]

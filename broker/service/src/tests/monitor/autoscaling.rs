@@ -207,6 +207,23 @@ async fn delayed_messages_need_workers_when_they_are_due() {
     assert_eq!(queue.workers(EAGER).await, 0);
     queue.advance(61).await;
     assert_eq!(queue.workers(EAGER).await, 2);
+    assert_eq!(queue.workers(policy(100, 30)).await, 1, "a delay is no wait");
+    queue.advance(60).await;
+    assert_eq!(queue.workers(policy(100, 30)).await, 2);
+    queue.node.end().await;
+}
+
+#[tokio::test]
+async fn workers_are_added_only_until_they_use_the_rate_up() {
+    let queue = Fixture::start(|it| it.settings.receives_per_second = Some(1)).await;
+    queue.send(None, 30).await;
+    assert_eq!(queue.workers(EAGER).await, 1);
+    for busy in 1..=3 {
+        queue.receive(1).await;
+        assert_eq!(queue.workers(EAGER).await, busy + 1);
+        queue.advance(2).await;
+        assert_eq!(queue.workers(EAGER).await, 2 * busy);
+    }
     queue.node.end().await;
 }
 

@@ -57,7 +57,8 @@ impl Service {
     }
 
     async fn counts(&self) -> Counts {
-        Counts { oldest_ms: None, bytes: 0, ..self.queues().describe_queue("q").await.unwrap().counts }
+        let counts = self.queues().describe_queue("q").await.unwrap().counts;
+        Counts { oldest_ms: None, waiting_since_ms: None, bytes: 0, ..counts }
     }
 }
 

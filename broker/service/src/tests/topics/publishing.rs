@@ -4,7 +4,9 @@ use cmq_admin::topics::{Format, MessageFilter};
 use cmq_engine::attributes::{QueueAttributes, QueueSettings};
 use cmq_engine::head::{Attribute, AttributeValue};
 use cmq_replication::driver::Config;
-use cmq_topics::{Publication, TopicError};
+use cmq_topics::envelope::key::SigningKey;
+use cmq_topics::envelope::testing::generate;
+use cmq_topics::{Publication, TopicError, TopicSettings};
 
 use super::*;
 use crate::testing::hold_driver;
@@ -52,6 +54,65 @@ async fn each_matching_subscription_gets_a_copy_in_its_format() {
     assert_eq!(envelope["TopicArn"], "arn:aws:sns:us-east-1:000000000000:t");
     assert_eq!(envelope["MessageAttributes"], json!({"a0": {"Type": "String", "Value": "v"}}));
     assert_eq!(wrapped.head.attributes, []);
+    node.end().await;
+}
+
+/// The first filters use up what a publish may do in place, and the others go on as long work.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn costly_filters_all_decide() {
+    let (service, node) = start(1, "t").await;
+    for number in 0..10 {
+        let mut conditions = vec![json!({"wildcard": "*b*a*"}); 6];
+        conditions.push(json!(if number % 3 == 0 { "ab7" } else { "other" }));
+        let (name, policy) = (format!("q{number}"), json!({"s": conditions}).to_string());
+        service
+            .declarations()
+            .create_queue(&name, Default::default(), Labels::default(), None)
+            .await
+            .unwrap();
+        subscribe(&service, "t", &name, |settings| {
+            settings.filter = MessageFilter::BodyPolicy(policy.clone())
+        })
+        .await;
+    }
+    let body = json!({"s": Value::from_iter((0..1_500).map(|number| format!("ab{number}")))}).to_string();
+    let publisher = service.topics().publisher("t").await.unwrap();
+    let costly = Publication { body: body.into(), ..Publication::default() };
+    let tested = service.topics().test_filters(publisher.topic(), &costly, None).await.unwrap();
+    assert_eq!((tested.len(), tested.iter().filter(|result| result.matches).count()), (10, 4));
+    let published = publisher.publish(vec![costly]).await.unwrap().remove(0).unwrap();
+    assert_eq!(published.matched, 4);
+    assert_eq!(bodies(&service, "q9", 0).await.len(), 1);
+    node.end().await;
+}
+
+/// The first signatures use up what a publish may do in place, and the others are long work.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn each_arn_of_a_topic_has_its_own_signature() {
+    let ((service, node), dir) = (start(1, "t").await, tempfile::tempdir().unwrap());
+    let key = SigningKey::read(&generate(dir.path(), "sns", "rsa:2048")).unwrap();
+    drop(service.topics().signer().watch(key, watch::channel(false).1));
+    let sign = service.topics().update_topic("t", |settings: &mut TopicSettings, _: &mut Labels| {
+        settings.signs_for_queues = true;
+        Ok::<_, TopicError>(())
+    });
+    sign.await.unwrap();
+    for number in 0..10 {
+        let name = format!("q{number}");
+        queue(&service, &name, ROOMY).await;
+        subscribe(&service, "t", &name, |settings| {
+            (settings.format, settings.origin.account) = (Format::Sns, format!("{:012}", number % 8));
+        })
+        .await;
+    }
+    publish(&service, "t", message("m")).await.unwrap();
+    let mut signatures = std::collections::BTreeSet::new();
+    for number in 0..10 {
+        let body = bodies(&service, &format!("q{number}"), 1).await.remove(0);
+        let envelope: Value = serde_json::from_str(&body).unwrap();
+        signatures.insert(envelope["Signature"].as_str().unwrap().to_owned());
+    }
+    assert_eq!(signatures.len(), 8);
     node.end().await;
 }
 

@@ -1,21 +1,23 @@
 //! A published message as filters see it.
 
-use std::sync::OnceLock;
+use std::cell::OnceCell;
 
+use cmq_base::filter_policy::{self, Document};
 use cmq_engine::head::{Attribute, AttributeValue};
 use serde_json::Value;
 
 use super::PolicyScope;
 
-/// A message to match against the filters of a topic. Body and attributes are parsed at most once, when a policy needs them.
+/// A message to match against the filters of a topic. Body and attributes are parsed and indexed at most once, when a policy
+/// needs them.
 #[derive(Debug)]
 pub struct Candidate<'a> {
     body: &'a [u8],
     attributes: &'a [Attribute],
     tags: &'a [Box<str>],
     routing_key: &'a str,
-    body_json: OnceLock<Value>,
-    attributes_json: OnceLock<Value>,
+    body_json: OnceCell<Option<Document>>,
+    attributes_json: OnceCell<Option<Document>>,
 }
 
 impl<'a> Candidate<'a> {
@@ -31,8 +33,8 @@ impl<'a> Candidate<'a> {
             attributes,
             tags,
             routing_key,
-            body_json: OnceLock::new(),
-            attributes_json: OnceLock::new(),
+            body_json: OnceCell::new(),
+            attributes_json: OnceCell::new(),
         }
     }
 
@@ -46,34 +48,38 @@ impl<'a> Candidate<'a> {
 
     /// The JSON object that policies of this scope apply to. In SNS a message without attributes matches no policy on them, not even
     /// `exists: false`.
-    pub(super) fn document(&self, scope: PolicyScope) -> Option<&Value> {
+    pub(super) fn document(&self, scope: PolicyScope) -> Option<&Document> {
         let document = match scope {
-            PolicyScope::Body => {
-                self.body_json.get_or_init(|| serde_json::from_slice(self.body).unwrap_or_default())
-            }
+            PolicyScope::Body => self.body_json.get_or_init(|| Document::of_body(self.body)),
             PolicyScope::Attributes => self
                 .attributes_json
-                .get_or_init(|| Value::Object(self.attributes.iter().filter_map(member).collect())),
+                .get_or_init(|| Document::of_attributes(self.attributes.iter().filter_map(member))),
         };
-        document
-            .as_object()
-            .is_some_and(|members| scope == PolicyScope::Body || !members.is_empty())
-            .then_some(document)
+        document.as_ref()
+    }
+
+    /// The [`Document::steps`] of the policies so far.
+    pub(crate) fn steps(&self) -> usize {
+        [&self.body_json, &self.attributes_json]
+            .iter()
+            .filter_map(|it| Some(it.get()?.as_ref()?.steps()))
+            .sum()
     }
 }
 
 /// An attribute as a JSON member. Policies ignore binary attributes.
-fn member(attribute: &Attribute) -> Option<(String, Value)> {
+fn member(attribute: &Attribute) -> Option<(&str, filter_policy::AttributeValue<'_>)> {
+    use filter_policy::AttributeValue::{Array, Scalar, Text};
     let AttributeValue::Text(text) = &attribute.value else { return None };
-    let typed = if &*attribute.data_type == "String.Array" {
-        serde_json::from_str(text).map(Value::Array).ok()
+    let value = if &*attribute.data_type == "String.Array" {
+        Array(text)
     } else if attribute.data_type.starts_with("Number") {
         // The parser of the policy goes first, so that the same digits make the same double. SNS also allows forms such as `+1` and `.5`.
         let lenient =
             || text.parse::<i64>().map(Value::from).or_else(|_| text.parse::<f64>().map(Value::from)).ok();
-        text.parse().map(Value::Number).ok().or_else(lenient)
+        text.parse().map(Value::Number).ok().or_else(lenient).map_or(Text(text), Scalar)
     } else {
-        None
+        Text(text)
     };
-    Some((attribute.name.to_string(), typed.unwrap_or_else(|| Value::from(&**text))))
+    Some((&attribute.name, value))
 }

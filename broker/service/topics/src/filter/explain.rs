@@ -1,7 +1,7 @@
 //! Names the conditions of a filter that a message does not meet.
 
 use cmq_admin::triage::FailedCondition;
-use cmq_base::filter_policy::Field;
+use cmq_base::filter_policy::{Document, Field};
 use serde_json::{Value, json};
 
 use super::{Candidate, Filter, PolicyScope, Rule};
@@ -46,19 +46,18 @@ impl Filter {
     }
 }
 
-fn of_field(field: &Field, remark: &str, scope: PolicyScope, document: Option<&Value>) -> FailedCondition {
-    let leaves = document.map(|document| field.leaves(document)).unwrap_or_default();
-    let found = match leaves[..] {
-        [] => None,
-        [one] => Some(one.clone()),
-        _ => Some(leaves.iter().take(NAMED_MAX).copied().cloned().collect()),
-    };
+fn of_field(field: &Field, remark: &str, scope: PolicyScope, document: Option<&Document>) -> FailedCondition {
+    let leaves = document.into_iter().flat_map(|document| field.excerpts(document, QUOTED_BYTES_MAX));
+    let mut leaves = Vec::from_iter(leaves.take(NAMED_MAX));
+    let found = if leaves.len() > 1 { Some(Value::Array(leaves)) } else { leaves.pop() };
     let holds_as = |other: Option<Value>| other.is_some_and(|other| field.accepts(&other));
     let hint = match (&found, scope) {
         (_, PolicyScope::Body) if document.is_none() => " The body is no JSON object.",
         _ if document.is_none() => {
             " A message without String or Number attributes matches no policy on attributes."
         }
+        // It may be only the beginning of a longer text.
+        (Some(Value::String(text)), _) if text.len() >= QUOTED_BYTES_MAX => "",
         (Some(Value::String(text)), _) if holds_as(text.parse().ok().map(Value::Number)) => {
             " It is a string, and would match as a number."
         }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use cmq_cluster::replica::TrashUsage;
 use cmq_cluster::room::Room;
 
-/// Purges and deletions that the trash keeps.
+/// Purges and deletions that the trash keeps, if they fit into memory beside the queues.
 ///
 /// Beyond it: the namespace with the most entries loses those that are repeated and small.
 pub const TRASH_ENTRIES_KEPT: usize = 1_000;
@@ -36,12 +36,13 @@ pub enum Limit {
 }
 
 impl Limit {
-    pub(super) fn all_of(room: &Room) -> Vec<Self> {
+    pub(super) fn all_of(room: &Room, fitting_entries: u64) -> Vec<Self> {
         let disks = room
             .members()
             .iter()
             .map(|member| Self::Disk { shards: member.shards().to_vec(), bytes: member.trash_limit_bytes() });
-        let others = [Self::Memory { bytes: room.memory_bytes() }, Self::Entries(TRASH_ENTRIES_KEPT as u64)];
+        let entries = fitting_entries.min(TRASH_ENTRIES_KEPT as u64);
+        let others = [Self::Memory { bytes: room.memory_bytes() }, Self::Entries(entries)];
         disks.chain(others).collect()
     }
 

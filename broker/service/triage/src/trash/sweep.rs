@@ -82,7 +82,8 @@ impl TrashKeeper {
             }
         }
         if !kept.is_empty() {
-            let limits = Limit::all_of(&cluster.room.measure(&cluster.replica).await?);
+            let fitting_entries = cluster.replica.queue_memory().await?.trash_entries();
+            let limits = Limit::all_of(&cluster.room.measure(&cluster.replica).await?, fitting_entries);
             for (held, short_of) in evictions(&kept, &limits) {
                 let (name, messages) = (held.name(), held.messages + held.lane_messages);
                 tracing::warn!(

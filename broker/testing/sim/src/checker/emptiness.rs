@@ -1,4 +1,4 @@
-//! Who is told that there is nothing is told the truth: no message was ready for the whole time of the call.
+//! Who is told that there is nothing is told the truth: no message was ready for the whole time of the call, unless the rate held it back.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +38,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         let before = &ready[..ready.partition_point(|message| message.from_us < operation.asked_us)];
         let missed = before.last().filter(|message| operation.answered_us < message.until_us);
         if received.is_empty()
+            && !index.observations.throttled.contains(&(id as u64))
             && let Some(missed) = missed
         {
             let detail = format!(

@@ -43,6 +43,15 @@ pub(crate) fn queue(name: &str, attributes: QueueAttributes) -> KnownQueue {
     }
 }
 
+/// A queue with `receivesPerSecond`.
+pub(crate) fn with_rate(name: &str, is_fifo: bool, rate: u32, visibility_timeout_seconds: u32) -> KnownQueue {
+    let receives_per_second = Some(rate);
+    let settings =
+        QueueSettings { receives_per_second, visibility_timeout_seconds, ..QueueSettings::default() };
+    let kind = if is_fifo { BY_GROUP } else { QueueKind::Standard };
+    queue(name, QueueAttributes { kind, settings, ..QueueAttributes::default() })
+}
+
 fn of_kind(kind: QueueKind, rng: &mut Rng) -> QueueAttributes {
     QueueAttributes {
         kind,

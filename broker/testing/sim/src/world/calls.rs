@@ -8,7 +8,8 @@ use cmq_replication::{Input, NodeId, Reply};
 use super::request::request;
 use super::{Event, Phase, World};
 use crate::clients::{remove_again, turn_off_rewinding};
-use crate::history::{Action, Operation, OperationId};
+use crate::finding::Finding;
+use crate::history::{Action, KnownQueue, Operation, OperationId, QueueNumber};
 use crate::plan::pick;
 use crate::tally::Sight;
 
@@ -16,6 +17,8 @@ use crate::tally::Sight;
 const PATIENCE_US: std::ops::Range<u64> = 500_000..4_000_000;
 /// Time on the way between a client and a node at most, microseconds.
 const CLIENT_DELAY_US: u64 = 400;
+/// Time after which a call without an answer has surely ended, microseconds.
+pub(super) const ASK_AGAIN_US: u64 = 5_000_000;
 
 impl World {
     /// A client asks for something.
@@ -113,6 +116,17 @@ impl World {
         self.at(patience_us + wait_us, Event::Over(id));
     }
 
+    /// Asks a node to create a queue, until that is answered.
+    pub(super) fn create(&mut self, node: NodeId, known: KnownQueue) -> Result<QueueNumber, Finding> {
+        let queue = self.history.queues.len();
+        self.history.queues.push(known);
+        while self.history.queues[queue].id.is_none() {
+            self.ask(None, node, Action::Create(queue));
+            self.run_for(ASK_AGAIN_US)?;
+        }
+        Ok(queue)
+    }
+
     pub(super) fn request_arrives(&mut self, node: NodeId, id: OperationId) {
         let progress = |queue| Some(self.driver(node)?.redrive_progress(queue));
         let request = request(&self.history, self.shards, id, progress);
@@ -147,6 +161,7 @@ impl World {
         self.note_homes(node, id, &reply);
         self.check_fresh(node, id, &reply);
         self.check_served(node, id, &reply);
+        self.note_throttled(node, id, &reply);
         self.use_at_once(node, id, &reply);
         self.check_returned(node, id, &reply);
         if is_heard && let Reply::Received(received) = &reply {

@@ -44,6 +44,7 @@ impl World {
         self.be_away()?;
         self.roll_back()?;
         self.slow_disks_down()?;
+        self.saturate_rate()?;
         self.create_many();
         self.phase = Phase::Clearing;
         self.run_until("queues are removed", |world| remove_again(&world.history).is_none())?;

@@ -11,7 +11,7 @@ use crate::history::{Action, OperationId};
 
 /// Time in which a receive that waits must be served when there is something to receive, microseconds: a shard may need a new
 /// leader first.
-const WAKING_US: u64 = 2_000_000;
+pub(super) const WAKING_US: u64 = 2_000_000;
 /// Time in which every shard must know a queue that was created, microseconds.
 const KNOWN_US: u64 = 500_000;
 
@@ -55,7 +55,9 @@ impl World {
             _ => None,
         };
         let driver = &process.driver;
-        let is_ready = |queue: QueueId| driver.counts(queue).active > 0;
+        let is_ready = |queue: QueueId| {
+            driver.shard_machines().any(|shard| shard.active(queue) > 0) && !driver.is_at_rate(queue)
+        };
         let could_be_served = |operation: &&OperationId| waits_for(operation).is_some_and(is_ready);
         let waiting: BTreeSet<OperationId> =
             process.pending.iter().filter(could_be_served).copied().collect();

@@ -8,7 +8,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::{NodeId, Reply};
 
 use super::World;
-use crate::history::{Action, BODY_BYTES_MIN, OperationId, SentMessage};
+use crate::history::{Action, OperationId, SentMessage};
 
 /// Queues that are created at the same moment, and how their names begin.
 const SUDDEN_QUEUES: usize = 6;
@@ -42,14 +42,7 @@ impl World {
         if let (&Action::Create(queue), Reply::Catalogue(Ok(_))) = (&self.history.operation(id).action, reply)
             && self.history.queues[queue].name.starts_with(SUDDEN)
         {
-            let message = SentMessage {
-                group: None,
-                deduplication: None,
-                delay_ms: None,
-                bytes: BODY_BYTES_MIN,
-                priority: 0,
-            };
-            self.ask(None, node, Action::Send { queue, messages: vec![message], home: None });
+            self.ask(None, node, Action::Send { queue, messages: vec![SentMessage::PLAIN], home: None });
             let any = self.whom();
             self.ask(None, any, Action::LookUp);
         }

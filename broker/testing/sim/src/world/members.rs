@@ -107,12 +107,34 @@ impl World {
         })
     }
 
+    /// Now and then, the members without one that runs and has no vote in any shard yet, or with another volume in its place.
+    fn withdraw_newcomer(&mut self, seats: &[Seat]) -> Option<Vec<Member>> {
+        let has_joined = |seat: &Seat| {
+            let mut shards = (1..=self.shards).map(GroupId);
+            shards.any(|shard| self.drivers().any(|driver| driver.has_vote(shard, seat.node())))
+        };
+        let at = seats.iter().position(|seat| !has_joined(seat)).filter(|_| seats.len() > 1)?;
+        // Its successor is empty, so all others must have their data, and none of them may be leaving.
+        let is_sound = |node: &Node| {
+            node.number == seats[at].node() || !node.is_new && seats.iter().any(|it| it.node() == node.number)
+        };
+        let may_replace = seats.len() >= 3 && self.nodes.iter().filter(|node| node.is_invited).all(is_sound);
+        let mut members = Vec::from_iter(seats.iter().map(|seat| seat.member.clone()));
+        match self.rng.u8(..4) {
+            0 => _ = members.remove(at),
+            1 if may_replace => members[at] = member(u64::from(members[at].slot), self.now_us),
+            _ => return None,
+        }
+        Some(members)
+    }
+
     /// An order of other members; one in five replaces the volume of one that is there. Some others come before the one before is
-    /// carried out, or only change how many store each message.
+    /// carried out, take that one back, or only change how many store each message.
     pub(super) fn order_members(&mut self) -> Option<Action> {
         let seats = self.seats();
         let has_settled = self.has_settled();
-        let is_well = (has_settled || self.rng.u8(..8) == 0)
+        let withdrawal = if has_settled { None } else { self.withdraw_newcomer(&seats) };
+        let is_well = (has_settled || withdrawal.is_some() || self.rng.u8(..8) == 0)
             && self.nodes.iter().all(|node| !node.is_invited || node.is_running());
         // Two orders at once could replace the volumes of a majority.
         let recent = self.history.operations.iter().rev();
@@ -122,6 +144,9 @@ impl World {
             .any(|operation| matches!(operation.action, Action::Members(_)));
         if seats.is_empty() || !is_well || is_ordered {
             return None;
+        }
+        if let Some(members) = withdrawal {
+            return Some(Action::Members(members));
         }
         let current: Vec<Member> = seats.into_iter().map(|seat| seat.member).collect();
         if current.len() > 3 && self.rng.u8(..5) == 0 {

@@ -224,7 +224,7 @@ pub(super) fn is_done(reply: &Reply) -> bool {
 
 /// Whether the last receive of a message is unconfirmed. The next receive then hides it again, and starts no delivery.
 fn awaits_confirmation(node: &Node, message: &MessageView) -> bool {
-    let Slot { body, bytes, receive_count, sent_ms, first_received_ms, dead_letter } = message.slot;
+    let Slot { body, bytes, receive_count, sent_ms, first_received_ms, dead_letter, .. } = message.slot;
     let (id, visible_again_ms) = (message.id, 0);
     let delivery = [Delivery {
         id,

@@ -9,7 +9,7 @@ use cmq_replication::{NodeId, Reply};
 
 use super::{Phase, World};
 use crate::finding::{Finding, Verdict};
-use crate::history::{Action, BODY_BYTES_MIN, KnownQueue, QueueNumber, SentMessage};
+use crate::history::{Action, KnownQueue, QueueNumber, SentMessage};
 use crate::plan::pick;
 
 /// Time between two sends, and between two receives, microseconds.
@@ -87,15 +87,7 @@ impl World {
             settings: QueueSettings { visibility_timeout_seconds: lease_seconds, ..QueueSettings::default() },
             ..QueueAttributes::default()
         };
-        let queue = self.history.queues.len();
-        self.history
-            .queues
-            .push(KnownQueue { dead_letter: Some(0), ..crate::clients::queue("probed", attributes) });
-        while self.history.queues[queue].id.is_none() {
-            self.ask(None, node, Action::Create(queue));
-            self.run_for(GAP_US_MAX / 2)?;
-        }
-        Ok(queue)
+        self.create(node, KnownQueue { dead_letter: Some(0), ..crate::clients::queue("probed", attributes) })
     }
 
     /// Lets the writes of the `slow` nodes drift from one latency to another, and calls the first shard meanwhile.
@@ -114,14 +106,7 @@ impl World {
                 let own_us = self.rng.u64(delay_us * 9 / 10..=delay_us);
                 self.node(node).write_delay_us = if slow.contains(&node) { own_us } else { 0 };
             }
-            let message = SentMessage {
-                group: None,
-                deduplication: None,
-                delay_ms: None,
-                bytes: BODY_BYTES_MIN,
-                priority: 0,
-            };
-            let send = Action::Send { queue: probe.queue, messages: vec![message], home: Some(0) };
+            let send = Action::Send { queue: probe.queue, messages: vec![SentMessage::PLAIN], home: Some(0) };
             let receive = Action::Receive {
                 queue: probe.queue,
                 max: 1,

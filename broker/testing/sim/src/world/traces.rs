@@ -16,7 +16,7 @@ use crate::finding::{Finding, Verdict};
 use crate::history::{Action, History, Operation};
 
 /// A shard, and an index of its log.
-type EntryId = (GroupId, u64);
+pub(super) type EntryId = (GroupId, u64);
 
 /// By machine and process.
 #[derive(Default)]
@@ -71,11 +71,8 @@ impl Traces {
         released.filter_map(|(shard, event)| Some((shard, event.body?))).collect()
     }
 
-    /// Leaves out the queues that were deleted: a shard may go on with one after its trace has ended.
-    pub(super) fn check(&self, history: &History) -> Verdict {
-        let lasting = HashSet::<_>::from_iter(
-            history.queues.iter().filter(|it| it.is_live() && it.deletion.is_none()).filter_map(|it| it.id),
-        );
+    /// The events of each entry, by the process that has reported most of those of the `lasting` queues.
+    pub(super) fn whole(&self, lasting: &HashSet<QueueId>) -> BTreeMap<EntryId, &[Event]> {
         let mut whole: BTreeMap<EntryId, &[Event]> = BTreeMap::new();
         for (id, events) in self.0.values().flat_map(|reported| &reported.entries) {
             let count =
@@ -85,6 +82,12 @@ impl Traces {
                 *longest = events;
             }
         }
+        whole
+    }
+
+    pub(super) fn check(&self, history: &History) -> Verdict {
+        let lasting = lasting(history);
+        let whole = self.whole(&lasting);
         for ((node, _), reported) in &self.0 {
             if let Some(event) = reported.first_lacking(&whole, &lasting) {
                 return Err(Finding::new("a trace hides a gap", format!("node {node} lacks {event:?}")));
@@ -129,6 +132,11 @@ impl Reported {
             },
         )
     }
+}
+
+/// The queues with a complete trace. A shard may go on with one that was deleted after its trace has ended.
+pub(super) fn lasting(history: &History) -> HashSet<QueueId> {
+    history.queues.iter().filter(|it| it.is_live() && it.deletion.is_none()).filter_map(|it| it.id).collect()
 }
 
 /// Each step of a message must be possible after the one before.

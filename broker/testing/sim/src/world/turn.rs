@@ -172,6 +172,7 @@ impl World {
             }
             if before.is_none_or(|(before, _)| before / CHECK_EVERY != index / CHECK_EVERY) {
                 self.check_ledgers(id, group, index);
+                self.note_waits(id, group, index);
             }
             self.compare_members(id, group);
             if group == GroupId::CATALOGUE {

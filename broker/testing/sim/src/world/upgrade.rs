@@ -27,11 +27,7 @@ fn old_engine(plan: &Plan) -> u32 {
 /// The newest version that the first program of a node knows. One seed in three has only old programs. The others have only new ones,
 /// or, if there is an upgrade, founders of both kinds.
 pub(super) fn first_engine(id: NodeId, plan: &Plan) -> u32 {
-    if plan.seed.is_multiple_of(3) || plan.has_upgrade && !id.is_multiple_of(2) {
-        old_engine(plan)
-    } else {
-        NEW
-    }
+    if plan.begins_old() || plan.has_upgrade && !id.is_multiple_of(2) { old_engine(plan) } else { NEW }
 }
 
 impl World {

@@ -157,7 +157,12 @@ impl Both {
         }
         let body = json!({ "members": real, "shards": self.shards, "replicationFactor": self.factor });
         let body = body.to_string();
-        let memory = MembersRequest { members: memory, shards: self.shards, replication_factor: self.factor };
+        let memory = MembersRequest {
+            members: memory,
+            shards: self.shards,
+            replication_factor: self.factor,
+            ..MembersRequest::default()
+        };
         let (status, answer) = self.real[asked].call("PUT", "members", &body).await;
         let said = format!("{status} {}", answer["error"]["code"].as_str().unwrap_or_default());
         let expected = match self.memory.order(&self.processes[asked], &memory) {

@@ -33,6 +33,10 @@ impl Planner<'_> {
                 continue;
             }
             self.claimed.extend(old.map(|old| old.id));
+            if let Some(error) = self.present.too_new.get(&queue.name) {
+                self.refuse(step, error.to_string());
+                continue;
+            }
             let mut kept = queue.clone();
             match (differences.remove(&queue.owner), old) {
                 (None, _) => {}

@@ -7,7 +7,7 @@ use super::*;
 /// Each queue has an id, and the number of messages that were sent to it and are still there.
 fn sample(minute: u64, queues: &[(u32, u64)]) -> Sample {
     let reading = |&(id, sent): &(u32, u64)| {
-        let counts = Counts { active: sent, oldest_ms: Some(0), ..Counts::default() };
+        let counts = Counts { active: sent, waiting_since_ms: Some(0), ..Counts::default() };
         let stats = QueueStats { counts, totals: Totals { sent, ..Totals::default() }, waiting: 0 };
         Reading { id: QueueId(id), stats, epoch: 0, purged_ms: None }
     };
