@@ -1,15 +1,27 @@
 #!/usr/bin/env python3
-"""Plots how long the messages of a quiet customer wait beside 100,000 of a noisy one, on a standard queue with and without
-message group ids.
+"""Measures how long a quiet customer waits beside another one on a standard queue. It starts the broker programs itself.
 
-    broker/testing/bench/fair_queues.py 127.0.0.1:9324 docs/fair-queues.svg
+broker/testing/bench/fair_queues.py slow-jobs PROGRAM...                   # 30 s for each
+broker/testing/bench/fair_queues.py backlog PROGRAM docs/fair-queues.svg
 """
 
+import argparse
+import contextlib
 import http.client
 import json
+import random
+import statistics
 import sys
+import tempfile
 import threading
 import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "e2e"))
+from broker_process import BrokerProcess  # type: ignore[import-not-found]
 
 NOISY_MESSAGES = 100_000
 CONSUMERS = 20
@@ -18,16 +30,26 @@ QUIET_EVERY_S = 0.1
 SENDERS = 8
 FIRST = 200  # quiet messages before which the others are counted
 
+WORKERS = 50
+RUN_S = 30
+SLOW_JOBS = 500  # more than the workers can finish
+SLOW_JOB_S = (3, 9)
+QUIET_JOBS_PER_S = 20
+QUIET_JOB_S = 0.1
+
+type Waits = list[tuple[float, float]]
+"""For each message, when it was sent and how long it waited, in seconds."""
+
 
 class Queue:
     """A new queue, called on one connection for each thread."""
 
-    def __init__(self, address, has_groups):
+    def __init__(self, address: str, has_groups: bool) -> None:
         self.address, self.has_groups, self.local = address, has_groups, threading.local()
         self.name = f"fair-{time.time_ns()}"
         self.call("CreateQueue")
 
-    def call(self, action, **parameters):
+    def call(self, action: str, **parameters: object) -> Any:
         if not hasattr(self.local, "connection"):
             self.local.connection = http.client.HTTPConnection(self.address)
         parameters["QueueName" if action == "CreateQueue" else "QueueUrl"] = self.name
@@ -38,41 +60,89 @@ class Queue:
         assert answer.status == 200, text
         return json.loads(text or "{}")
 
-    def send(self, customer, count=1):
+    def send(self, customer: str, count: int = 1) -> None:
         group = {"MessageGroupId": customer} if self.has_groups else {}
         body = f"{customer} {time.monotonic()}"
         entries = [{"Id": str(at), "MessageBody": body, **group} for at in range(count)]
         assert len(self.call("SendMessageBatch", Entries=entries)["Successful"]) == count
 
-    def receive(self, most):
+    def receive(self, most: int, wait_s: int = 0) -> tuple[list[tuple[str, float]], list[str]]:
         """Customers of the messages, and for how long each has waited; the receipt handles."""
-        messages = self.call("ReceiveMessage", MaxNumberOfMessages=most).get("Messages", [])
+        messages = self.call("ReceiveMessage", MaxNumberOfMessages=most, WaitTimeSeconds=wait_s).get("Messages", [])
         bodies = [message["Body"].split() for message in messages]
         seen = [(customer, time.monotonic() - float(sent)) for customer, sent in bodies]
         return seen, [message["ReceiptHandle"] for message in messages]
 
-    def delete(self, handles):
+    def delete(self, handles: list[str]) -> None:
         entries = [{"Id": str(at), "ReceiptHandle": handle} for at, handle in enumerate(handles)]
         assert not entries or self.call("DeleteMessageBatch", Entries=entries)["Successful"]
 
 
-def in_threads(count, work):
-    threads = [threading.Thread(target=work, daemon=True) for _ in range(count)]
-    for thread in threads:
-        thread.start()
-    return threads
+@contextlib.contextmanager
+def broker_of(program: Path) -> Iterator[str]:
+    """Yields the client address of a new broker."""
+    with tempfile.TemporaryDirectory() as folder, BrokerProcess(Path(folder, "data"), "--push-loopback-only") as broker:
+        broker.start(program)
+        yield broker.address("client")
 
 
-def load(queue):
-    def send():
+def in_parallel(*tasks: Callable[[], None]) -> None:
+    with ThreadPoolExecutor(len(tasks)) as threads:
+        for result in [threads.submit(task) for task in tasks]:
+            result.result()
+
+
+def beside_slow_jobs(queue: Queue) -> dict[str, list[float]]:
+    """For each customer, the waits of the jobs that started."""
+    for _ in range(SLOW_JOBS // 10):
+        queue.send("slow", 10)
+    waits: dict[str, list[float]] = {"slow": [], "quiet": []}
+    begin, lengths, is_over = time.monotonic(), random.Random(1), threading.Event()
+
+    def work() -> None:
+        while not is_over.is_set():
+            seen, handles = queue.receive(1, wait_s=1)
+            for customer, waited in seen:
+                waits[customer].append(waited)
+                is_over.wait(lengths.uniform(*SLOW_JOB_S) if customer == "slow" else QUIET_JOB_S)
+            queue.delete(handles)
+
+    def send() -> None:
+        try:
+            for number in range(1, RUN_S * QUIET_JOBS_PER_S + 1):
+                queue.send("quiet")
+                time.sleep(max(0, begin + number / QUIET_JOBS_PER_S - time.monotonic()))
+        finally:
+            is_over.set()
+
+    in_parallel(send, *[work] * WORKERS)
+    return waits
+
+
+def slow_jobs(programs: list[Path]) -> None:
+    print(
+        f"{WORKERS} workers for {RUN_S} s. The slow customer has {SLOW_JOBS} jobs of {SLOW_JOB_S[0]} to {SLOW_JOB_S[1]} s "
+        f"waiting, and the quiet one sends {QUIET_JOBS_PER_S} a second of {QUIET_JOB_S} s. Waits are those of the jobs that started.\n"
+    )
+    print("| program | customer | jobs started | median wait, s | p99, s | longest, s |\n|---|---|---|---|---|---|")
+    sent = {"slow": SLOW_JOBS, "quiet": RUN_S * QUIET_JOBS_PER_S}
+    for program in programs:
+        with broker_of(program) as address:
+            for customer, waits in beside_slow_jobs(Queue(address, has_groups=True)).items():
+                p99 = statistics.quantiles(waits, n=100, method="inclusive")[-1]
+                figures = " | ".join(f"{wait:.2f}" for wait in (statistics.median(waits), p99, max(waits)))
+                print(f"| {program} | {customer} | {len(waits)} of {sent[customer]} | {figures} |", flush=True)
+
+
+def load(queue: Queue) -> None:
+    def send() -> None:
         for _ in range(NOISY_MESSAGES // SENDERS // 10):
             queue.send("noisy", 10)
 
-    for thread in in_threads(SENDERS, send):
-        thread.join()
+    in_parallel(*[send] * SENDERS)
 
 
-def others_before(queue):
+def others_before(queue: Queue) -> int:
     """How many others are received before a quiet message, at most, by a consumer that takes one at a time."""
     most = 0
     for _ in range(FIRST):
@@ -86,11 +156,12 @@ def others_before(queue):
     return most
 
 
-def waiting_times(queue):
-    """Pairs for each quiet message: when it was sent, and for how long it waited."""
-    begin, times, is_over = time.monotonic(), [], threading.Event()
+def waiting_times(queue: Queue) -> Waits:
+    """Those of the quiet messages, until the backlog is gone."""
+    times: Waits = []
+    begin, is_over = time.monotonic(), threading.Event()
 
-    def consume():
+    def consume() -> None:
         while not is_over.is_set():
             seen, handles = queue.receive(10)
             now = time.monotonic() - begin
@@ -100,25 +171,25 @@ def waiting_times(queue):
             time.sleep(WORK_S)
             queue.delete(handles)
 
-    consumers = in_threads(CONSUMERS, consume)
-    while not is_over.is_set():
-        queue.send("quiet")
-        time.sleep(QUIET_EVERY_S)
-    for consumer in consumers:
-        consumer.join()
+    def send() -> None:
+        while not is_over.is_set():
+            queue.send("quiet")
+            time.sleep(QUIET_EVERY_S)
+
+    in_parallel(send, *[consume] * CONSUMERS)
     return sorted(times)
 
 
-def plot(series):
+def plot(series: dict[str, Waits]) -> str:
     """An SVG with a line for each name."""
     width, height, left, top = 800, 260, 50, 40
     longest = max(at for times in series.values() for at, _ in times)
     highest = max(waited for times in series.values() for _, waited in times)
 
-    def x(at):
+    def x(at: float) -> float:
         return left + at / longest * (width - left - 20)
 
-    def y(waited):
+    def y(waited: float) -> float:
         return height - 40 - waited / highest * (height - 40 - top)
 
     size = f'viewBox="0 0 {width} {height}"'
@@ -133,14 +204,14 @@ def plot(series):
         out.append(f'<text x="{x(tick):.1f}" y="{height - 22}" text-anchor="middle" fill="#555">{tick}</text>')
     below = "sent so many seconds after the start"
     out.append(f'<text x="{width - 20}" y="{height - 6}" text-anchor="end" fill="#555">{below}</text>')
-    for at, ((name, times), color) in enumerate(zip(series.items(), ("#d55e00", "#0072b2"))):
+    for at, ((name, times), color) in enumerate(zip(series.items(), ("#d55e00", "#0072b2"), strict=True)):
         points = " ".join(f"{x(sent):.1f},{y(waited):.1f}" for sent, waited in times)
         out.append(f'<polyline fill="none" stroke="{color}" stroke-width="2" points="{points}"/>')
         out.append(f'<text x="{width - 20}" y="{top + 20 + 18 * at}" text-anchor="end" fill="{color}">{name}</text>')
     return "\n".join([*out, "</svg>\n"])
 
 
-def main(address, file):
+def backlog(address: str, file: Path) -> None:
     series = {}
     for name, has_groups in {"without group ids": False, "with a group id for each customer": True}.items():
         queue = Queue(address, has_groups)
@@ -152,9 +223,24 @@ def main(address, file):
         median, longest = waited[len(waited) // 2], waited[-1]
         print(f"{name}: {len(waited)} quiet messages waited {median:.3f} s (median), {longest:.3f} s at most")
         queue.call("DeleteQueue")
-    with open(file, "w") as svg:
-        svg.write(plot(series))
+    file.write_text(plot(series))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    scenarios = parser.add_subparsers(dest="scenario", required=True)
+    slow = scenarios.add_parser("slow-jobs", help="print the waits beside a customer whose jobs are slow")
+    slow.add_argument("programs", type=Path, nargs="+")
+    deep = scenarios.add_parser("backlog", help="plot the waits beside a backlog, with and without group ids")
+    deep.add_argument("program", type=Path)
+    deep.add_argument("svg", type=Path)
+    arguments = parser.parse_args()
+    if arguments.scenario == "slow-jobs":
+        slow_jobs(arguments.programs)
+    else:
+        with broker_of(arguments.program) as address:
+            backlog(address, arguments.svg)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

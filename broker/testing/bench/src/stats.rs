@@ -52,6 +52,12 @@ impl Latencies {
         self.sorted = false;
     }
 
+    /// Adds all of another round.
+    pub fn append(&mut self, other: Latencies) {
+        self.nanos.extend(other.nanos);
+        self.sorted = false;
+    }
+
     /// How many there are.
     #[must_use]
     pub fn count(&self) -> usize {

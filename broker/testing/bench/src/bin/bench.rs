@@ -18,7 +18,7 @@ use cmq_bench::scenario::scale::{self, ScaleOptions};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
     Bench, abuse, access, backlog, cluster, cold, fifo, noisy, open, over_quota, protocols, queues, release,
-    topics, trace, waiters,
+    selection, topics, trace, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -148,7 +148,13 @@ enum Command {
         aims: bool,
     },
     /// Clients that mean no good, against a broker with the least memory: resident memory stays bounded
-    Abuse,
+    Abuse {
+        /// Measure only the costliest calls, each beside a quiet queue
+        #[arg(long)]
+        costly: bool,
+    },
+    /// A tenth of a backlog is deleted, brought back and erased by the `cmq` beside the broker: time, memory, and the p99 of another queue
+    Selection,
     /// Four rates against those of --last-release
     Release,
     /// The comparisons with the floor and with --last-release, with --gate: what a change of speed must pass
@@ -285,7 +291,13 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
                 show(&topics::measure(bench, options.rabbitmq).await?);
             }
         }
-        Command::Abuse => show(&abuse::measure(bench).await?),
+        Command::Abuse { costly } => {
+            show(&abuse::measure_costly(bench).await?);
+            if !costly {
+                show(&abuse::measure(bench).await?);
+            }
+        }
+        Command::Selection => show(&selection::measure(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
         Command::Release => against_release(options, bench, &mut show).await?,
         Command::Gates => {
@@ -305,6 +317,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             show(&topics::measure_aims(bench, options.last_release.as_deref()).await?);
             show(&topics::measure(bench, options.rabbitmq).await?);
             show(&noisy::measure(bench, &Noise::ALL).await?);
+            show(&abuse::measure_costly(bench).await?);
             show(&abuse::measure(bench).await?);
             println!("To repeat: `cargo build --release -p cmq-broker -p cmq-bench`, then");
             println!("`target/release/bench --gate all` on a machine that does nothing else.");

@@ -1,5 +1,8 @@
 //! Clients that mean no good, against a broker with the least memory: it stays within a bound and goes on serving.
 
+mod costly;
+mod inputs;
+
 use std::cell::RefCell;
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -20,6 +23,7 @@ use crate::machine::raise_open_files;
 use crate::noise::{Noise, Noisy};
 use crate::report::{Bound, Section, grouped, megabytes};
 use crate::work::{Cycle, Work};
+pub use costly::measure_costly;
 
 /// The least that `--memory` may be, in bytes.
 const MEMORY: &str = "--memory=67108864";
