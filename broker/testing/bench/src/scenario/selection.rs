@@ -53,7 +53,8 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
 
 /// Returns the seconds of each job.
 async fn run_jobs(bench: &Bench, backlog: u64, section: &mut Section) -> Result<Vec<f64>> {
-    let broker = bench.start_broker(&format!("selection-{backlog}")).await?;
+    // The other scenarios keep no trash.
+    let broker = bench.start_broker_with(&format!("selection-{backlog}"), &["--undo-seconds=86400"]).await?;
     create_queue(&broker, QUEUE).await?;
     bench.load(&broker, backlog / ONE_IN, Fill::new).await?;
     let bystander = Bystander::on(&broker).await?;

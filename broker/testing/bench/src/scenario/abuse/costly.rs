@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 use super::STAGE;
 use super::inputs::{self, Input};
 use crate::report::{Bound, Section, grouped, megabytes};
+use crate::scenario::Bench;
 use crate::scenario::bystander::{self, Bystander};
-use crate::scenario::{Bench, create_queue};
 
 /// The memory limit of the smallest pod that the manual suggests, and how a broker runs in it.
 const POD_BYTES: u64 = 256 << 20;
@@ -44,7 +44,6 @@ pub async fn measure_costly(bench: &Bench) -> Result<Section> {
     for (number, input) in inputs::ALL.iter().enumerate() {
         let input = Rc::new(input());
         let broker = bench.start_broker_with(&format!("costly-{number}"), &POD_FLAGS).await?;
-        create_queue(&broker, inputs::QUEUE).await?;
         input.prepare(broker.client).await?;
         let bystander = Bystander::on(&broker).await?;
         let usual = bystander.usual().await?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cmq;
 
-pub(super) const QUEUE: &str = "target";
+const QUEUE: &str = "target";
 const TOPIC: &str = "events";
 /// The most conditions that a filter policy may have for one key.
 const CONDITIONS: usize = 150;
@@ -27,9 +27,11 @@ pub(super) struct Input {
 }
 
 impl Input {
-    /// Creates the topic and its subscriptions.
+    /// Creates the queue, the topic and its subscriptions.
     pub(super) async fn prepare(&self, broker: SocketAddr) -> Result<()> {
         let (client, mut connection) = (&mut Client::new(broker), Connection::open(broker).await?);
+        let create = cmq::request("CreateQueue", QUEUE, &[("maxMsgSize", "1048576")]);
+        cmq::call(&mut connection, "CreateQueue", &create).await?;
         sns::create_topic(client, TOPIC).await?;
         for (number, filter) in self.filters.iter().enumerate() {
             let queue = format!("subscriber-{number}");
