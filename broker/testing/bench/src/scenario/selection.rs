@@ -57,6 +57,7 @@ async fn run_jobs(bench: &Bench, backlog: u64, section: &mut Section) -> Result<
     let broker = bench.start_broker_with(&format!("selection-{backlog}"), &["--undo-seconds=86400"]).await?;
     create_queue(&broker, QUEUE).await?;
     bench.load(&broker, backlog / ONE_IN, Fill::new).await?;
+    eprintln!("selection: {} messages are sent", grouped(backlog as f64));
     let bystander = Bystander::on(&broker).await?;
     let usual = bystander.usual().await?;
     let mut times = Vec::new();
@@ -64,6 +65,7 @@ async fn run_jobs(bench: &Bench, backlog: u64, section: &mut Section) -> Result<
         settle(&[&broker]).await?;
         let (seconds, p99) = bystander.beside(run_cmq(bench, &broker, job)).await?;
         let seconds = seconds?;
+        eprintln!("selection: {} took {seconds:.1} s, p99 {p99:.1} ms", job[0]);
         expect_ready(&broker, if keeps_selected { backlog } else { backlog - backlog / ONE_IN }).await?;
         section.row([
             job[0].into(),
