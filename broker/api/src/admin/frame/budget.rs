@@ -1,11 +1,11 @@
 //! The memory that the calls of all admin listeners share, and what one tenant may use of it. A tenant is a namespace or a person.
 //!
 //! A call waits for memory only before its body is read, while it holds none. Later it gets more at once or is refused, so calls
-//! never wait for each other in a circle.
+//! never wait for each other in a circle. A call that has changed something is never refused: its response may overdraw the budget.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -59,6 +59,7 @@ pub(crate) struct Charge {
     tenant: Option<String>,
     /// Changes only under the lock of the ledger.
     bytes: AtomicUsize,
+    may_overdraw: AtomicBool,
 }
 
 impl Budget {
@@ -82,7 +83,12 @@ impl Budget {
             }
             *calls += 1;
         }
-        Ok(Charge { budget: self.clone(), tenant, bytes: AtomicUsize::new(0) })
+        Ok(Charge {
+            budget: self.clone(),
+            tenant,
+            bytes: AtomicUsize::new(0),
+            may_overdraw: AtomicBool::new(false),
+        })
     }
 }
 
@@ -115,9 +121,14 @@ impl Charge {
         timeout(MEMORY_WAIT, reserved).await.map_err(|_| used_up())
     }
 
+    /// Ends all refusals, because they would tell the caller that nothing was done.
+    pub(super) fn allow_overdraft(&self) {
+        self.may_overdraw.store(true, Relaxed);
+    }
+
     /// Holds so much instead of what it held.
     pub(super) fn resize(&self, bytes: usize) -> Result<(), ApiError> {
-        if bytes > self.bytes_max() {
+        if bytes > self.bytes_max() && !self.may_overdraw.load(Relaxed) {
             let message = format!(
                 "this call needs more than the {} MiB of memory that it may use",
                 self.bytes_max() >> 20
@@ -146,7 +157,7 @@ impl Charge {
         let (old, new) = (self.bytes.load(Relaxed), if bytes > SMALL_CALL_BYTES { bytes } else { 0 });
         let tenant = self.tenant().and_then(|name| tenants.get_mut(name));
         let stays_free = tenant.as_ref().map_or(0, |tenant| (tenant.held - old + new).max(all / 4));
-        if new > old && *held - old + new + stays_free > all {
+        if new > old && *held - old + new + stays_free > all && !self.may_overdraw.load(Relaxed) {
             return false;
         }
         *held = *held - old + new;
@@ -238,6 +249,19 @@ mod tests {
         assert_eq!(take(&budget, None, 64 * MIB).err(), Some("busy"));
         assert_eq!(take(&budget, None, 65 * MIB).err(), Some("over_budget"));
         assert_eq!(take(&budget, Some("shop"), 33 * MIB).err(), Some("over_budget"));
+    }
+
+    #[test]
+    fn the_response_to_a_change_overdraws_and_holds_up_later_calls() {
+        let budget = budget_of_64_mib();
+        let (change, other) =
+            (take(&budget, Some("shop"), 0).unwrap(), take(&budget, None, 60 * MIB).unwrap());
+        change.allow_overdraft();
+        let response = Arc::new(change).hold(vec![0; 40 * MIB].into()).unwrap();
+        drop(other);
+        assert_eq!(take(&budget, None, 25 * MIB).err(), Some("busy"));
+        drop(response);
+        assert!(take(&budget, None, 64 * MIB).is_ok());
     }
 
     #[tokio::test(start_paused = true)]

@@ -95,6 +95,9 @@ impl Route {
                 Box::pin(async move {
                     let charge = call.charge.clone();
                     let response = handler(call).await?;
+                    if matches!(needs, Need::Change | Need::Operate) {
+                        charge.allow_overdraft();
+                    }
                     response.into_reply(charge).await
                 })
             }),
