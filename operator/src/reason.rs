@@ -104,7 +104,9 @@ reasons! {
         => "Raise spec.shards to spec.replicas, after reading docs/cluster.md#more-shards.",
     AddingShards: "The operator is about to add shards, which you cannot remove later. With several shards, a send with cmq.completes to a queue with message groups can fail."
         => "If a send with cmq.completes gets UnsupportedOperation, send without it and then delete the finished message.",
-    MemoryTooLow: "The queues would not fit into the memory of the pods with the shards or the memory limit of the spec. The pods serve as before."
+    TooManyShards: "With the shards of the spec, the queues would not fit into the memory of the pods. The Broker keeps its shards."
+        => "Raise the memory in spec.resources to what the message says, or set spec.shards back.",
+    MemoryTooLow: "The queues would not fit into the memory limit of the spec. The pods serve as before."
         => "Raise the memory in spec.resources to what the message says, or take the change back.",
     ChangeReverted: "Somebody edited a Broker that a Queue owns, and the operator reverted the edit."
         => "Change spec.broker of the Queue, or use `kubectl scale queue`.",

@@ -12,9 +12,6 @@ use crate::condition::{ConditionType, find};
 use crate::names;
 use crate::reason::Reason;
 
-/// How the refusal of a lower memory limit begins.
-const LOWER_LIMIT: &str = "spec.resources is not applied";
-
 /// The shards that the pods are told to have: those of the spec, unless they do not fit. Other changes go on meanwhile, above all the
 /// one that raises the memory.
 pub(super) fn shards_to_order(spec: &BrokerSpec, observed: &Observed) -> u16 {
@@ -34,7 +31,7 @@ pub(super) fn refusal_of_shards(
     }
     let shards = reported(observed)?.shards;
     let message = format!("spec.shards is not applied: {}. Or set it back to {shards}", need(memory));
-    Some(Refusal::new(Reason::MemoryTooLow, message))
+    Some(Refusal::new(Reason::TooManyShards, message))
 }
 
 /// Why the pods keep the memory limit of `served`, which is the last revision that served, if the spec has a lower one.
@@ -49,7 +46,7 @@ pub(super) fn refusal_of_limit(
     }
     let message = match reported(observed) {
         Some(memory) if is_enough(wanted, memory) => return None,
-        Some(memory) => format!("{LOWER_LIMIT}: {}", need(memory)),
+        Some(memory) => format!("spec.resources is not applied: {}", need(memory)),
         // Otherwise a moment in which no pod answers would begin the rollout.
         None => last_refusal_of_limit(broker)?,
     };
@@ -58,8 +55,8 @@ pub(super) fn refusal_of_limit(
 
 fn last_refusal_of_limit(broker: &Broker) -> Option<String> {
     let stalled = find(&broker.status.as_ref()?.conditions, ConditionType::Stalled)?;
-    let holds =
-        stalled.observed_generation == broker.metadata.generation && stalled.message.starts_with(LOWER_LIMIT);
+    let holds = stalled.observed_generation == broker.metadata.generation
+        && stalled.reason == Reason::MemoryTooLow.as_str();
     holds.then(|| stalled.message.clone())
 }
 
