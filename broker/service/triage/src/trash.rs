@@ -33,6 +33,7 @@ pub const COMMANDS_AT_ONCE: usize = 256;
 #[derive(Debug, Default)]
 pub struct TrashKeeper {
     drained: sweep::Drained,
+    left: sweep::Left,
     /// Held during the undo of a team, so that the check of its quota sees the undos before it.
     undoing: tokio::sync::Mutex<()>,
 }

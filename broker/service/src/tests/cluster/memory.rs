@@ -130,23 +130,44 @@ async fn an_order_with_too_many_shards_is_refused_first() {
     node.end().await;
 }
 
-#[tokio::test]
-async fn the_trash_keeps_as_many_entries_as_fit_beside_the_queues() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = start(dir.path(), SHARDS, SMALL).await;
-    let service = &node.service;
-    service.triage().set_undo_time(Duration::from_hours(1));
-    queue(service, "q", 100).await;
+/// Fills the memory with queues, and sweeps the empty trash.
+async fn start_full(dir: &Path, state_bytes: usize) -> TestNode {
+    let node = start(dir, SHARDS, state_bytes).await;
+    queue(&node.service, "q", 100).await;
     for number in 1..ROOM {
-        create(service, number).await.unwrap();
+        create(&node.service, number).await.unwrap();
     }
-    for _ in 0..40 {
+    assert_eq!(kept_after_purges(&node.service, 0).await, 0);
+    node
+}
+
+async fn kept_after_purges(service: &Service, purges: usize) -> usize {
+    service.triage().set_undo_time(Duration::from_hours(1));
+    for _ in 0..purges {
         service.queues().send("q", vec![Outgoing::text("a")]).await.unwrap();
         service.queues().purge_queue("q").await.unwrap();
     }
     service.cluster().catch_up().await.unwrap();
     service.cores.triage.trash.sweep(&service.cores.triage).await.unwrap();
-    let kept = service.triage().trash().await.unwrap().entries.len();
-    assert_eq!(kept, 33, "entries of 192 KiB in an eighth of 50 MiB");
+    service.triage().trash().await.unwrap().entries.len()
+}
+
+#[tokio::test]
+async fn the_trash_keeps_as_many_entries_as_fit_beside_the_queues() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = start_full(dir.path(), SMALL).await;
+    assert_eq!(kept_after_purges(&node.service, 40).await, 33, "entries of 192 KiB in an eighth of 50 MiB");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_start_with_less_memory_evicts_no_entry_but_stops_the_growth() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = start_full(dir.path(), 256 << 20).await;
+    assert_eq!(kept_after_purges(&node.service, 40).await, 40);
+    node.end().await;
+    let node = start(dir.path(), SHARDS, 32 << 20).await;
+    assert_eq!(kept_after_purges(&node.service, 0).await, 40);
+    assert_eq!(kept_after_purges(&node.service, 5).await, 40);
     node.end().await;
 }

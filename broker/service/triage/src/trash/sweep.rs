@@ -40,6 +40,10 @@ impl Drained {
     }
 }
 
+/// How many entries this leader's last sweep left. None: it was no leader then.
+#[derive(Debug, Default)]
+pub(super) struct Left(Mutex<Option<u64>>);
+
 impl TrashKeeper {
     /// Sweeps once a second, and never returns.
     pub async fn run(&self, core: &TriageCore) {
@@ -55,6 +59,7 @@ impl TrashKeeper {
         let cluster = &*core.cluster;
         cluster.undo_time.compare(&cluster.replica).await?;
         if cluster.undo_time.seconds().is_none() || !cluster.replica.leads_catalogue().await? {
+            *self.left.0.lock() = None;
             return Ok(());
         }
         cluster.undo_time.tell_shards(&cluster.node, &cluster.replica).await?;
@@ -81,8 +86,11 @@ impl TrashKeeper {
                 kept.push(held);
             }
         }
+        let mut left = kept.len() as u64;
         if !kept.is_empty() {
-            let fitting_entries = cluster.replica.queue_memory().await?.trash_entries();
+            // Memory only stops the growth. Otherwise one member that restarts with too little of it would evict what all others can hold.
+            let left_before = self.left.0.lock().unwrap_or(left);
+            let fitting_entries = cluster.replica.queue_memory().await?.trash_entries().max(left_before);
             let limits = Limit::all_of(&cluster.room.measure(&cluster.replica).await?, fitting_entries);
             for (held, short_of) in evictions(&kept, &limits) {
                 let (name, messages) = (held.name(), held.messages + held.lane_messages);
@@ -93,8 +101,10 @@ impl TrashKeeper {
                     "the trash gives way: this cannot be undone any more"
                 );
                 commands.push(ending(held, TrashCommand::Evict { id: held.entry.id, messages }));
+                left -= 1;
             }
         }
+        *self.left.0.lock() = Some(left);
         for some in commands.chunks(COMMANDS_AT_ONCE) {
             cluster.apply_commands(some.iter().cloned().map(Into::into).collect()).await?;
         }
