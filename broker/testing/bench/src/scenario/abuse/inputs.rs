@@ -66,7 +66,7 @@ pub(super) const ALL: [fn() -> Input; 11] = [
         let filter = |_| json!({"a": {"x": [1]}, "$or": list(37, |_| json!({"a": {"y": [2]}}))});
         let element = |n| if n % 2 == 0 { json!({"x": 1}) } else { json!({"y": 2}) };
         let body = json!({"a": list(30_000, element)});
-        publish("30,000 objects, to 200 filters on two of their keys", list(200, filter), &body)
+        publish("30,000 objects, to 40 filters on two of their keys", list(40, filter), &body)
     },
     || {
         let filter = |_| json!({"s": list(CONDITIONS, |_| json!({"wildcard": "*b*a*"}))});
