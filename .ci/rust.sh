@@ -8,7 +8,8 @@ export OPERATOR_PROGRAM=target/debug/cmq-operator
 # Tests that compute for minutes and have a clock of their own. They can run beside those that wait for real time.
 SIMULATIONS=(no_seed_finds_anything every_bug_is_found every_scenario_survives_every_fault_at_every_write
     many_seeds_keep_the_delivery_rules every_delivery_bug_breaks_its_rule many_seeds_store_each_tick_once
-    many_seeds_lose_nothing_at_the_bounds many_seeds_undo_all_that_was_kept many_seeds_back_up_every_job)
+    many_seeds_lose_nothing_at_the_bounds many_seeds_undo_all_that_was_kept many_seeds_back_up_every_job
+    many_seeds_replay_without_a_gap every_replay_bug_breaks_its_rule)
 
 # The tests and all programs, with the features of `cargo test --workspace` so that nothing is built twice. Then BROKER_PROGRAM.
 need_programs() {

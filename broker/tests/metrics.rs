@@ -11,6 +11,7 @@ use cmq_harness::process::Program;
 use serde_json::Value;
 use tempfile::TempDir;
 
+mod archives;
 mod quotas;
 mod reference;
 
@@ -21,6 +22,14 @@ fn project(path: &str) -> PathBuf {
 fn start(dir: &TempDir, arguments: &[&str]) -> Broker {
     let program = Program::new(env!("CARGO_BIN_EXE_cmq-broker")).with(arguments);
     Broker::start(&program, &dir.path().join("data"))
+}
+
+fn until(what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !holds() {
+        assert!(Instant::now() < deadline, "{what}");
+        std::thread::sleep(Duration::from_millis(100));
+    }
 }
 
 fn page(broker: &Broker) -> Page {
@@ -135,7 +144,8 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
         "/api/v1/declare",
         &format!(r#"{{"queues": [{{"namespace": "bank", "name": "own", "spec": {spec}}}]}}"#),
     );
-    let topic = format!(r#"{{"object": {object}, "topicName": "own"}}"#);
+    let archive = r#"{"retentionSeconds": 60}"#;
+    let topic = format!(r#"{{"object": {object}, "topicName": "own", "archive": {archive}}}"#);
     let subscription = format!(r#"{{"object": {object}, "topic": {object}, "target": {{"queue": "own"}}}}"#);
     _ = broker.post(
         "/api/v1/declare/topics",
@@ -249,18 +259,12 @@ fn damage_that_nobody_reads_is_shown() {
     let dir = tempfile::tempdir().unwrap();
     let broker = start(&dir, &["--scrub-interval", "1"]);
     assert_eq!(broker.call("Action=CreateQueue&queueName=orders")["code"], 0);
-    let until = |series| {
-        let begun = Instant::now();
-        while page(&broker).value(series) == 0.0 {
-            assert!(begun.elapsed() < Duration::from_secs(60), "{series} stays 0");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    };
-    until("cmq_storage_scrubs_total");
+    let until_set = |series| until(series, || page(&broker).value(series) > 0.0);
+    until_set("cmq_storage_scrubs_total");
     assert_eq!(page(&broker).value("cmq_storage_damaged"), 0.0);
     let log = fs::File::options().write(true).open(dir.path().join("data/db/log/00000000.log"));
     log.unwrap().write_all_at(b"damage", 4096).unwrap();
-    until("cmq_storage_damaged");
+    until_set("cmq_storage_damaged");
     assert!(broker.admin("/api/v1/broker").1.contains(r#""damaged":true"#));
     assert_eq!(broker.call("Action=SendMessage&queueName=orders&msgBody=x")["code"], 0);
 }

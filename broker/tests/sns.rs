@@ -25,7 +25,7 @@ struct Site {
 }
 
 impl Site {
-    /// Declares the Topics `t` and `t.fifo`, the Queue `q`, and these Subscriptions, in which `ENDPOINT` stands for its address.
+    /// Declares the Topics `t`, `t.fifo` and `kept`, the Queue `q`, and these Subscriptions, in which `ENDPOINT` stands for its address.
     async fn start(subscriptions: &[&str]) -> Self {
         Self::start_with(&[], subscriptions).await
     }
@@ -40,6 +40,7 @@ impl Site {
         let mut yaml =
             object("Queue", "q", "brokerRef: {name: b}") + &object("Topic", "t", "brokerRef: {name: b}");
         yaml += &object("Topic", "t.fifo", "brokerRef: {name: b}, fifo: {contentBasedDeduplication: true}");
+        yaml += &object("Topic", "kept", "brokerRef: {name: b}, archive: {retentionSeconds: 86400}");
         yaml.extend(
             subscriptions.iter().zip(1..).map(|(spec, nth)| object("Subscription", &format!("s{nth}"), spec)),
         );
@@ -235,6 +236,26 @@ async fn an_empty_default_is_delivered_and_makes_no_duplicate() {
     assert!(refusal.contains("give a text"), "{refusal}");
     publish(ARN, json!({"default": "", "email": "e"})).await.unwrap();
     assert!(site.pushed().await.0.contains("content-length: 0\r"));
+}
+
+#[tokio::test]
+async fn a_client_orders_the_replay_of_a_declared_archive_but_cannot_remove_it() {
+    let site = Site::start(&["topicRef: {name: kept}, queueRef: {name: q}"]).await;
+    let topic = ("TopicArn", "arn:aws:sns:eu-west-1:000000000000:kept");
+    let set = async |action: &str, object: (&str, &str), name: &str, value: &str| {
+        site.send(&request(action, &[object, ("AttributeName", name), ("AttributeValue", value)])).await
+    };
+    set("SetTopicAttributes", topic, "ArchivePolicy", r#"{"MessageRetentionPeriod":1}"#).await.unwrap();
+    let refusal = set("SetTopicAttributes", topic, "ArchivePolicy", "{}").await.unwrap_err();
+    assert_eq!(text(&refusal, "Code"), "InvalidState");
+
+    let listed = site.send(&request("ListSubscriptionsByTopic", &[topic])).await.unwrap();
+    let arn = text(&listed, "SubscriptionArn");
+    let (subscription, start) = (("SubscriptionArn", arn.as_str()), "2020-01-01T00:00:00.000Z");
+    let policy = json!({"PointType": "Timestamp", "StartingPoint": start}).to_string();
+    set("SetSubscriptionAttributes", subscription, "ReplayPolicy", &policy).await.unwrap();
+    let shown = site.send(&request("GetSubscriptionAttributes", &[subscription])).await.unwrap();
+    assert!(shown.contains(start) && shown.contains("<key>ReplayStatus<"), "{shown}");
 }
 
 #[tokio::test]

@@ -66,6 +66,29 @@ spec:
           spec:
             description: The attributes of a topic, and the Broker that it is on.
             properties:
+              archive:
+                description: "Keeps every published message, so that a Subscription can `replay` it. To remove it or to let it keep less, name `archive` in the annotation `cmq.dev/allow-removal`. SNS: `ArchivePolicy`."
+                properties:
+                  maxBytes:
+                    description: "Bytes beyond which the oldest messages are removed early. Default: no limit. No counterpart in CMQ and SNS."
+                    format: int64
+                    maximum: 1125899906842624
+                    minimum: 2097152
+                    type: integer
+                  retentionSeconds:
+                    description: "Seconds after its publish for which a message is kept, up to 365 days. SNS: `MessageRetentionPeriod` of `ArchivePolicy`, in days."
+                    format: int32
+                    maximum: 31536000
+                    minimum: 60
+                    type: integer
+                  sharesHistory:
+                    description: >-
+                      Whether a subscription of another namespace may replay what was published
+                      before it could have received it. No counterpart in CMQ and SNS.
+                    type: boolean
+                required:
+                - retentionSeconds
+                type: object
               bindingCredentials:
                 description: "How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any other gets a key if one fits, and else the token."
                 enum:
@@ -102,7 +125,7 @@ spec:
                 type: object
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: "What deleting this object does with the undelivered messages of subscriptions that have no object, such as those of SDKs, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped."
+                description: "What deleting this object does with archived messages, and with the undelivered ones of subscriptions that have no object, such as those of SDKs, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped."
                 enum:
                 - DeleteIfEmpty
                 - Delete
@@ -249,6 +272,23 @@ spec:
                 description: Where clients in the cluster connect, as a URL.
                 maxLength: 512
                 type: string
+              archive:
+                description: What the archive holds. Up to ten minutes old, and left out without an archive.
+                properties:
+                  beginning:
+                    description: "From when on it has every publish, rounded up to a minute. SNS: `BeginningArchiveTime`."
+                    format: date-time
+                    maxLength: 1024
+                    type: string
+                  bytes:
+                    description: Bytes that they take, rounded down to two digits.
+                    format: int64
+                    type: integer
+                  messages:
+                    description: Number of messages, rounded down to two digits.
+                    format: int64
+                    type: integer
+                type: object
               arn:
                 description: The `TopicArn` for SNS clients. Set once the broker has accepted the topic.
                 maxLength: 1024

@@ -33,6 +33,8 @@ pub(crate) const BINDING_KEY_LENGTH_MAX: u32 = 64;
 pub const ENDPOINT_LENGTH_MAX: u32 = 2_048;
 /// An HTTP or HTTPS URL without user and password.
 pub(crate) const ENDPOINT_PATTERN: &str = r"^https?://[^\s/?#@]+([/?]\S*)?$";
+/// A time as RFC 3339 writes it. The API server takes further forms and years, which the operator could not read.
+pub(crate) const TIME_PATTERN: &str = r"^[12][0-9]{3}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-5][0-9](\.[0-9]{1,9})?(Z|[+-][01][0-9]:[0-5][0-9])$";
 /// Concurrent requests to an endpoint.
 pub(crate) const MAX_CONCURRENCY: Bounds<i32> = Bounds::new(1, 1_000);
 

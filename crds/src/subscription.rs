@@ -19,8 +19,10 @@ use crate::bounds::{
 use crate::reference::{QueueRef, SecretKeyRef, TopicRef};
 use crate::rule::{once_declared, rule, unchanged};
 
+mod replay;
 mod status;
 
+pub use replay::{Replay, ReplayStatus};
 pub use status::SubscriptionStatus;
 
 /// A topic, a target, and at most one filter. Everything but the topic can be changed, and the backlog stays.
@@ -55,6 +57,7 @@ pub use status::SubscriptionStatus;
     printcolumn(name = "Last error", type_ = "string", json_path = ".status.lastError"),
     printcolumn(name = "Dead-lettered", type_ = "integer", json_path = ".status.deadLettered", priority = 1),
     printcolumn(name = "Dropped", type_ = "integer", json_path = ".status.dropped", priority = 1),
+    printcolumn(name = "Replay", type_ = "string", json_path = ".status.replay.state", priority = 1),
     printcolumn(
         name = "Message",
         type_ = "string",
@@ -103,6 +106,10 @@ pub struct SubscriptionSpec {
     /// Keeps the messages that cannot be delivered. Default: they are parked. SNS: `RedrivePolicy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_letter: Option<DeadLetter>,
+    /// Delivers earlier messages from the Topic's `archive`. Each new value orders one replay, and replaces one that runs. The same
+    /// value repeats nothing, and leaving the field out cancels nothing. SNS: `ReplayPolicy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<Replay>,
     /// While this is true, nothing is posted to the endpoint. Messages wait for up to 14 days.
     #[serde(default)]
     pub paused: bool,

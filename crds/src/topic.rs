@@ -1,9 +1,9 @@
 //! `Topic`: a topic on a Broker, and the namespaces that may use it.
 
-use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use cmq_admin::topics::{Archive, SubscriptionDeletion, WhenBacklogFull};
 use cmq_model::definition::Fifo;
 use cmq_model::queue::MAX_MESSAGE_BYTES;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::CustomResource;
 use kube::core::Rule;
 use schemars::JsonSchema;
@@ -104,8 +104,13 @@ pub struct TopicSpec {
     // With the schema of an `Option`, the description of the enum would replace this one.
     #[schemars(with = "WhenBacklogFull")]
     pub when_backlog_full: Option<WhenBacklogFull>,
-    /// What deleting this object does with the undelivered messages of subscriptions that have no object, such as those of SDKs,
-    /// or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
+    /// Keeps every published message, so that a Subscription can `replay` it. To remove it or to let it keep less, name `archive` in
+    /// the annotation `cmq.dev/allow-removal`. SNS: `ArchivePolicy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<Archive>,
+    /// What deleting this object does with archived messages, and with the undelivered ones of subscriptions that have no object,
+    /// such as those of SDKs, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they
+    /// are dropped.
     #[serde(default)]
     pub deletion_policy: SubscriptionDeletion,
     /// Name of the Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
@@ -170,6 +175,9 @@ pub struct TopicStatus {
     /// Number of subscriptions. Those that clients create are counted within ten minutes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subscriptions: Option<i64>,
+    /// What the archive holds. Up to ten minutes old, and left out without an archive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveStatus>,
     /// The binding Secret, as servicebinding.io looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
@@ -180,6 +188,19 @@ pub struct TopicStatus {
     /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted: Option<Accepted>,
+}
+
+/// What the archive of a topic holds.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ArchiveStatus {
+    /// From when on it has every publish, rounded up to a minute. SNS: `BeginningArchiveTime`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub beginning: Option<Time>,
+    /// Number of messages, rounded down to two digits.
+    pub messages: i64,
+    /// Bytes that they take, rounded down to two digits.
+    pub bytes: i64,
 }
 
 /// The limit of SNS.

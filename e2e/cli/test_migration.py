@@ -402,6 +402,18 @@ def test_awkward_attributes_can_be_applied(broker):
     assert (back["t"], back["t-to-a"]["filterPolicy"]) == (specs["t"], policy)
 
 
+def test_an_archive_policy_is_imported_and_a_replay_policy_is_not(broker):
+    policies = {"a": '{"MessageRetentionPeriod": "30"}', "b": '{"MessageRetentionPeriod": 365}', "c": "{}"}
+    topics = {name: {"ArchivePolicy": policy} for name, policy in policies.items()}
+    replay = {"ReplayPolicy": '{"PointType": "Timestamp", "StartingPoint": "2020-01-01T00:00:00Z"}'}
+    imported = import_from(broker, {"q": {}}, topics, {("a", "q"): replay})
+    assert imported.stderr.count("warning") == 1 and "ReplayPolicy is not imported" in imported.stderr
+    broker.cmq("apply", "-f", "-", stdin=imported.stdout)
+    for objects in imported.objects, broker.json("import", "--from", broker.client_url):
+        archives = [each["spec"].get("archive") for each in objects if each["kind"] == "Topic"]
+        assert archives == [{"retentionSeconds": 30 * 86400}, {"retentionSeconds": 365 * 86400}, None]
+
+
 def test_whatever_is_dropped_or_would_be_refused_has_a_warning(broker):
     def filtered(policy, scope="MessageAttributes"):
         return {"FilterPolicy": json.dumps(policy), "FilterPolicyScope": scope}

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from support import BROKER, NEGATIVE, ROOT, free_address, manifest, until
 
-NOTES = {"paused", "filter_matches_nothing", "retained", "in_flight_limit", "not_enforced"}
+NOTES = {"paused", "delivery_ended", "filter_matches_nothing", "retained", "in_flight_limit", "not_enforced"}
 # The kinds whose alerts read other metrics than `cmq_problems`.
 OTHER_ALERTS = {
     "no_leader": "CmqShardWithoutLeader",

@@ -19,6 +19,7 @@ mod operator;
 mod pods;
 mod policies;
 mod quorum;
+mod replay;
 mod roll;
 mod service_accounts;
 mod slips;
@@ -169,6 +170,13 @@ pub(crate) const AREAS: &[Area] = &[
         "an endpoint goes away, a pod is killed, messages are parked and redriven: every message arrives",
         true,
         topics::run,
+    )
+    .sharing(),
+    area(
+        "replay",
+        "a second team subscribes from an hour ago while publishes go on: every message arrives once, in order",
+        true,
+        replay::run,
     )
     .sharing(),
     area(

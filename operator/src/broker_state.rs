@@ -10,8 +10,6 @@ use crate::wakes::Key;
 
 /// The lowest engine version under which the operator declares and withdraws.
 const ENGINE_VERSION_MIN: i64 = 5;
-/// The first engine version with `receivesPerSecond`.
-const RATE_SINCE: i64 = 6;
 
 /// Whether a pod of a Broker serves, of whatever revision.
 pub(crate) fn serves(broker: &Broker) -> bool {
@@ -106,13 +104,21 @@ pub(crate) fn engine_waits_under(broker: &Broker, version: i64) -> Option<Verdic
     })
 }
 
-/// Whether a Broker would refuse `receivesPerSecond`. Pods of an older release would call it invalid, which no retry follows.
-pub(crate) fn lacks_rates(broker: &Broker) -> bool {
-    broker
-        .status
-        .as_ref()
-        .and_then(|status| status.engine_version)
-        .is_some_and(|version| version < RATE_SINCE)
+/// Whether a Broker would refuse `receivesPerSecond`, `archive` and `replay`. Pods of an older release would call them invalid, which no
+/// retry follows.
+pub(crate) fn lacks_version_6(broker: &Broker) -> bool {
+    broker.status.as_ref().and_then(|status| status.engine_version).is_some_and(|version| version < 6)
+}
+
+/// Has an object with this field of the spec wait until its Broker takes it.
+pub(crate) fn require_version_6(field: &str, broker: &Broker) -> Result<(), Verdict> {
+    if !lacks_version_6(broker) {
+        return Ok(());
+    }
+    let key = Key::of(broker);
+    let detail =
+        format!("spec.{field} needs engine version 6; leave it out, or finish the upgrade of Broker {key}");
+    Err(Verdict::waiting(Reason::EngineWaits, detail))
 }
 
 /// Whether a pod of this release cannot be in one cluster with a pod of the operator's.

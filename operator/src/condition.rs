@@ -41,6 +41,8 @@ pub(crate) enum ConditionType {
     DeletionBlocked,
     /// The target of a subscription accepts its messages.
     Delivering,
+    /// The latest replay of a subscription has ended early. Only there while true.
+    ReplayFailed,
 }
 
 impl ConditionType {
@@ -62,6 +64,7 @@ impl ConditionType {
             Self::Paused => "Paused",
             Self::DeletionBlocked => "DeletionBlocked",
             Self::Delivering => "Delivering",
+            Self::ReplayFailed => "ReplayFailed",
         }
     }
 }

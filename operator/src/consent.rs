@@ -23,7 +23,7 @@ mod in_force;
 /// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
 const EFFECTS_BYTES_MAX: usize = 600;
 /// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
-const ALWAYS_FOLLOWED: [&str; 9] = [
+const ALWAYS_FOLLOWED: [&str; 10] = [
     "replicas",
     "stopped",
     "paused",
@@ -32,6 +32,7 @@ const ALWAYS_FOLLOWED: [&str; 9] = [
     "grants",
     "publishers",
     "subscribers",
+    "archive.sharesHistory",
     "selfService",
 ];
 /// What becomes of the volumes of a Queue's own Broker.
@@ -243,8 +244,10 @@ fn lacking_consent(
     } else {
         "set its annotation"
     };
+    let change =
+        if removals.iter().any(Removal::may_be_lowered) { "leaves out or lowers" } else { "leaves out" };
     Some(format!(
-        "leaves out {}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"",
+        "{change} {}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"",
         effects(removals),
         names.join(",")
     ))

@@ -105,7 +105,7 @@ impl BrokerFacts {
             broker.spec.allowed_namespaces,
             broker_state::is_per_namespace(broker),
             broker_state::engine_waits(broker).map(|verdict| verdict.detail),
-            broker_state::lacks_rates(broker),
+            broker_state::lacks_version_6(broker),
             broker.spec.tls.client,
             status.address,
             broker.spec.access,

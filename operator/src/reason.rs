@@ -252,7 +252,7 @@ reasons! {
     DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "The engine version of the Broker is below 5, or below 6 for a Queue with receivesPerSecond. Its queues and topics serve, but the operator changes only their grants. Below 5 it deletes only those of a deleted namespace."
+    EngineWaits: "The engine version of the Broker is below 5, or below 6 for a Queue with receivesPerSecond, a Topic with archive or a Subscription with replay. Its queues and topics serve, but the operator changes only their grants. Below 5 it deletes only those of a deleted namespace."
         => "Upgrade the Broker, or finish its upgrade: see docs/upgrade.md#from-older-releases.",
     TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
@@ -272,6 +272,10 @@ reasons! {
         => "Create the Queue in the namespace of the Subscription, or read its status.",
     QueueOnOtherBroker: "The target or dead-letter queue is on another Broker than the Topic."
         => "Name a Queue that is on the Broker of the Topic.",
+    ArchiveMissing: "The Subscription has a new spec.replay, and its Topic has no archive. Until it has, the spec is not in force."
+        => "Set spec.archive of the Topic, or remove spec.replay.",
+    ReplayFailed: "The latest replay has ended early, so the subscription may lack messages of its span."
+        => "Order another replay, by a new spec.replay or by `cmq replay TOPIC/SUBSCRIPTION --since TIME`. status.replay shows how far this one came. To accept the gap, run that command with `--stop` instead.",
     QueueFull: "The target queue has no room, or its size limit is too small for a message."
         => "Consume the queue, or raise its spec.maxMessages or spec.maxMessageBytes.",
     EndpointFailing: "The endpoint cannot be reached, or does not respond with 2xx. Messages wait and are retried."

@@ -35,6 +35,7 @@ mod cleanup;
 mod controller;
 mod deliveries;
 mod filter_doubt;
+mod history;
 mod reconcile;
 mod references;
 mod status;

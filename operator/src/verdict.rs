@@ -188,6 +188,9 @@ impl From<topics::Problem> for Verdict {
         match code {
             Code::EngineWaits => Self::waiting(Reason::EngineWaits, Reason::EngineWaits.meaning()),
             Code::TopicMissing => Self::waiting(Reason::TopicMissing, message),
+            // The Topic may be about to get its archive.
+            Code::ArchiveMissing => Self::waiting(Reason::ArchiveMissing, message),
+            Code::ConsentRequired => Self::user_error(Reason::ConsentRequired, message),
             // The operator has checked the Topic object, so the broker is only behind it.
             Code::NamespaceNotAllowed => Self::waiting(Reason::SubscriberNotAllowed, message),
             Code::Invalid | Code::Immutable => Self::user_error(Reason::Invalid, message),

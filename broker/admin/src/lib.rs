@@ -49,7 +49,9 @@ pub use declare_grants::GrantsRequest;
 pub use force::ForceNewCluster;
 pub use handover::{HandoverKind, HandoverRequest, HandoverResponse};
 pub use members::{Backfill, DOES_NOT_FIT, Member, MemberStatus, MembersAnswer, MembersRequest, Resources};
-pub use messages::{Attribute, Body, GivenUp, ListedMessage, Message, MessageList, MessageState, Metadata};
+pub use messages::{
+    Attribute, Body, GivenUp, ListedMessage, Message, MessageList, MessageState, Metadata, Publish,
+};
 pub use operations::{MessageDone, QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 pub use queues::{
     CreatedBy, DeadLetterPolicy, DeclaredBy, FormerDeclarer, MessageCounts, QueueAttributes, QueueDetails,

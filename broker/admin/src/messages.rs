@@ -45,6 +45,9 @@ pub struct ListedMessage {
     /// Of a copy that a subscription gave up. Shown together with the body or its prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<CopyOrigin>,
+    /// Of a message in an archive. Shown together with the body or its prefix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub publish: Option<Publish>,
     /// As much of the decoded body as was requested, if it has an encoding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decoded: Option<Decoded>,
@@ -54,6 +57,22 @@ pub struct ListedMessage {
     /// Where `search` found its text: `body`, `decoded body`, `attribute NAME` or `metadata`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub found_in: Option<String>,
+}
+
+/// What an archive keeps of a publish, beside its body, attributes and tags.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Publish {
+    /// The id that the publisher got, and that envelopes have.
+    pub id: String,
+    /// When it was published, in Unix milliseconds.
+    pub timestamp_ms: u64,
+    /// Its subject in SNS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// Its routing key in CMQ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing_key: Option<String>,
 }
 
 /// A message in a queue.

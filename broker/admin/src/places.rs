@@ -26,7 +26,8 @@ pub struct Places {
     pub places: Vec<Place>,
     /// Where copies may be that no step reaches, for people.
     pub unreachable: Vec<String>,
-    /// False while a redrive, an undo or a rewind may carry messages against that direction.
+    /// False while a redrive, an undo or a rewind may carry messages against that direction, or a replay may deliver one that was
+    /// just erased from its archive.
     pub is_settled: bool,
     /// Stands for this moment in a step.
     pub horizon: String,
@@ -58,6 +59,8 @@ pub struct Place {
 pub enum PlaceKind {
     /// Messages that a FIFO topic has yet to copy to its subscriptions.
     Topic,
+    /// Published messages that a replay can deliver again.
+    Archive,
     /// Copies that a subscription has yet to deliver.
     Backlog,
     /// Copies that a subscription has given up.
@@ -83,6 +86,7 @@ impl PlaceKind {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Topic => "topic",
+            Self::Archive => "archive",
             Self::Backlog => "backlog",
             Self::Parked => "parked",
             Self::Queue => "queue",
@@ -187,7 +191,7 @@ pub struct Stepped {
     pub cursor: Option<String>,
     /// For the next steps, also in other places.
     pub horizon: String,
-    /// A dispatcher may have one of the erased messages, and still deliver it. Wait so many milliseconds before the next pass.
+    /// A dispatcher or a replay may have one of the erased messages, and still deliver it. Wait so many milliseconds before the next pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait_ms: Option<u64>,
 }

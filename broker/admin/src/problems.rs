@@ -198,6 +198,8 @@ pub enum ProblemKind {
     SubscriptionSuspended,
     /// A topic refuses the publishes that match a subscription, because its backlog is full.
     TopicBlocked,
+    /// The latest replay of a subscription has failed, so it may lack messages.
+    ReplayFailed,
     /// A quota refuses the sends of a namespace.
     QuotaExceeded,
     /// Groups of a FIFO queue wait for a message that fails, or that a consumer does not finish.
@@ -220,6 +222,8 @@ pub enum ProblemKind {
     LateConsumers,
     /// A queue or subscription is paused by its settings.
     Paused,
+    /// A subscription gets no new messages, because its latest replay has the `EndingPoint` of SNS.
+    DeliveryEnded,
     /// A filter has left out every message so far.
     FilterMatchesNothing,
     /// A queue, topic or subscription was deleted with messages in it, within the last week.
@@ -275,6 +279,7 @@ impl ProblemKind {
             | Self::Lost
             | Self::SubscriptionSuspended
             | Self::TopicBlocked
+            | Self::ReplayFailed
             | Self::QuotaExceeded
             | Self::StuckGroups
             | Self::SubscriptionFailing
@@ -296,6 +301,7 @@ impl ProblemKind {
             | Self::IssuerUnreachable
             | Self::Other => Severity::Warning,
             Self::Paused
+            | Self::DeliveryEnded
             | Self::FilterMatchesNothing
             | Self::DeletedWithMessages
             | Self::Retained

@@ -1,10 +1,15 @@
-//! Topics and subscriptions: their settings, the call that declares them, and their status.
+//! Topics and subscriptions: their settings, archives and replays, the call that declares them, and their status.
 
+mod archive;
 mod declare;
 mod delivery;
 mod settings;
 mod status;
 
+pub use archive::{
+    ARCHIVE_BYTES_MAX, ARCHIVE_BYTES_MIN, ARCHIVE_RETENTION_SECONDS, Archive, ArchiveStatus, ReplaySpan,
+    ReplayState, ReplayStatus, shortens_archive,
+};
 pub use declare::{
     DeclareTopicsRequest, DeclareTopicsResponse, DeclaredSubscription, DeclaredTopic, ObjectName, Outcome,
     Problem, ProblemCode, TopicWithdrawal,

@@ -86,6 +86,8 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         trace::routes(),
         topics::routes(),
         topics::manage::routes(),
+        topics::archive::routes(),
+        topics::replay::routes(),
         topics::sample::routes(),
         copies::routes(),
         access::routes(),

@@ -94,7 +94,7 @@ fn topic_errors() -> Rows<TopicError> {
             TooManyTopics, TooManySubscriptions, Declared(text()), Forbidden("no"), Immutable("fifo"),
             Invalid(text()), Endpoint(text()), TokenInvalid, MessageTooLarge { size: 2, limit: 1 },
             OnlyDeclared, NoCreation, SettingsShareUsed, TextsTooLong, NoMemoryForTopic(shortfall()),
-            NoMemoryForSubscription(shortfall()),
+            NoMemoryForSubscription(shortfall()), HasArchive(text()),
         }
         besides Service, Filter
     };

@@ -22,6 +22,7 @@ mod ready;
 mod receive;
 mod redrive;
 mod remove;
+mod replay;
 #[cfg(unix)]
 mod restore;
 mod rewind;
@@ -66,7 +67,7 @@ pub(crate) enum Command {
     /// Run a Lambda handler or a web application for each message of a queue
     #[cfg(unix)]
     Work(work::Work),
-    /// Read and search the messages of a queue, or the parked ones of a subscription, without receiving them
+    /// Read and search the messages of a queue or an archive, or the parked ones of a subscription, without receiving them
     Peek(peek::Peek),
     /// Search the messages of all queues for a text, without receiving them
     Search(search::Search),
@@ -92,7 +93,7 @@ pub(crate) enum Command {
     Ready(ready::Ready),
     /// Delete one message, or a selection
     Delete(remove::Delete),
-    /// Remove the selected messages for good from every place, also from the rewind history and the trash
+    /// Remove the selected messages for good from every place, also from archives, the rewind history and the trash
     Erase(erase::Erase),
     /// Delete all messages of a queue, or the parked ones of a subscription
     Purge(remove::Purge),
@@ -102,12 +103,14 @@ pub(crate) enum Command {
     Undo(undo::Undo),
     /// Deliver deleted messages again, if the queue has rewindSeconds
     Rewind(rewind::Rewind),
+    /// Deliver the archived messages of a topic again, to one subscription
+    Replay(replay::Replay),
     /// Create and update queues, topics and subscriptions from manifests
     Apply(apply::Apply),
     /// Create, change or delete a queue that no manifest declares
     #[command(subcommand)]
     Queue(manage::queue::Queue),
-    /// Create or delete a topic that no manifest declares
+    /// Create, change or delete a topic that no manifest declares
     #[command(subcommand)]
     Topic(manage::topic::Topic),
     /// Create, pause, resume or delete a subscription that no manifest declares
@@ -182,6 +185,7 @@ impl Command {
             Self::Trash(command) => command.run(target, terminal).await,
             Self::Undo(command) => command.run(target, terminal).await,
             Self::Rewind(command) => command.run(target, terminal).await,
+            Self::Replay(command) => command.run(target, terminal).await,
             Self::Apply(command) => command.run(target, terminal).await,
             Self::Queue(command) => command.run(target, terminal).await,
             Self::Topic(command) => command.run(target, terminal).await,

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use cmq_admin::places::{self as api, Place};
+use cmq_admin::places::{self as api, Place, PlaceKind};
 use cmq_admin::{ListedMessage, MessageList};
 use indicatif::HumanCount;
 use serde_json::json;
@@ -21,7 +21,7 @@ const PAGE_MAX: usize = 100;
 /// The arguments that say which messages to read.
 #[derive(Args)]
 pub(crate) struct Listing {
-    /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
+    /// Name of the queue, TOPIC for its archive, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
     #[command(flatten)]
     selection: Selection,
@@ -34,7 +34,11 @@ pub(crate) struct Listing {
 
 impl Listing {
     pub(crate) async fn connect(&self, target: &Target) -> Result<Holder> {
-        let holder = Holder::connect(target, &self.queue, self.within.is_given()).await?;
+        let holder = if self.within.is_of_topic() && !self.queue.contains('/') {
+            Holder::connect_to_topic(target, &self.queue).await?
+        } else {
+            Holder::connect_or_archive(target, &self.queue, self.within.is_given()).await?
+        };
         ensure!(
             holder.subscription.is_some() || !self.backlog,
             "--backlog needs TOPIC/SUBSCRIPTION; leave it out for a queue"
@@ -49,8 +53,8 @@ impl Listing {
         shown: impl Fn(Path) -> Path,
     ) -> Result<Pages<'a>> {
         let paths = match &holder.subscription {
-            _ if self.within.is_given() => {
-                let kinds = self.within.kinds(&[], ANYWHERE)?;
+            _ if self.within.is_given() || holder.home() == PlaceKind::Archive => {
+                let kinds = self.within.kinds(&[holder.home()], ANYWHERE)?;
                 holder.places(&kinds).await?.places.iter().map(messages_in).collect()
             }
             // Brokers of the last release have these calls too.

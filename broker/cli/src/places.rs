@@ -1,10 +1,15 @@
 //! The places that hold messages, and the arguments that choose among them.
 
+use std::fmt::{self, Display};
+
 use anyhow::{Result, bail};
 use clap::Args;
 use cmq_admin::QueueDetails;
-use cmq_admin::places::PlaceKind::{self, Backlog, Discarded, Expired, History, Parked, Queue, Topic, Trash};
+use cmq_admin::places::PlaceKind::{
+    self, Archive, Backlog, Discarded, Expired, History, Parked, Queue, Topic, Trash,
+};
 use cmq_admin::places::{Place, Places};
+use cmq_admin::topics::TopicRow;
 use http::Method;
 
 use crate::client::{Client, Path};
@@ -14,6 +19,9 @@ use crate::target::Target;
 use crate::trash;
 
 pub(crate) const ANYWHERE: &[PlaceKind] =
+    &[Topic, Archive, Backlog, Parked, Queue, History, Expired, Discarded, Trash];
+/// Where messages can be deleted or moved. Those of an archive can only be erased.
+pub(crate) const OUTSIDE_ARCHIVES: &[PlaceKind] =
     &[Topic, Backlog, Parked, Queue, History, Expired, Discarded, Trash];
 pub(crate) const IN_TRASH: &[PlaceKind] = &[Expired, Discarded, Trash];
 const ALL: &str = "all";
@@ -32,6 +40,12 @@ impl Within {
         !self.places.is_empty()
     }
 
+    /// Whether the user has named only places of a topic.
+    pub(crate) fn is_of_topic(&self) -> bool {
+        self.is_given()
+            && self.places.iter().all(|given| given == Topic.as_str() || given == Archive.as_str())
+    }
+
     /// The kinds that the user has named, out of those that the command works on.
     pub(crate) fn kinds(&self, default: &[PlaceKind], possible: &[PlaceKind]) -> Result<Vec<PlaceKind>> {
         let names = Vec::from_iter(possible.iter().map(|kind| kind.as_str()));
@@ -46,13 +60,32 @@ impl Within {
     }
 }
 
-/// The queue or subscription that a command names, and a client of its broker.
+/// Whose places are listed, by the name that the broker stores.
+#[derive(Clone, Copy)]
+pub(crate) enum Of<'a> {
+    Queue(&'a str),
+    Topic(&'a str),
+    Subscription(&'a str),
+}
+
+impl Display for Of<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Queue(name) | Self::Subscription(name) => f.write_str(name),
+            Self::Topic(name) => write!(f, "the archive of {name}"),
+        }
+    }
+}
+
+/// The queue, topic or subscription that a command names, and a client of its broker.
 pub(crate) struct Holder {
     pub(crate) client: Client,
-    /// `QUEUE` or `TOPIC/SUBSCRIPTION`, as the broker stores it.
+    /// `QUEUE`, `TOPIC` or `TOPIC/SUBSCRIPTION`, as the broker stores it.
     pub(crate) name: String,
-    /// None for a queue, and for what is deleted.
+    /// None for a queue or topic, and for what is deleted.
     pub(crate) subscription: Option<Subscription>,
+    /// None unless it is a topic.
+    topic: Option<TopicRow>,
 }
 
 impl Holder {
@@ -61,6 +94,28 @@ impl Holder {
             Err(error) if may_be_deleted => Self::in_trash(target, given).await.ok_or(error),
             result => result,
         }
+    }
+
+    /// As [`Self::connect`]. A name that no queue has may be that of a topic with an archive.
+    pub(crate) async fn connect_or_archive(
+        target: &Target,
+        given: &str,
+        may_be_deleted: bool,
+    ) -> Result<Self> {
+        match Self::connect(target, given, may_be_deleted).await {
+            Err(error) if !given.contains('/') => {
+                let has_archive = |it: &Self| it.topic.as_ref().is_some_and(|topic| topic.archive.is_some());
+                Self::connect_to_topic(target, given).await.ok().filter(has_archive).ok_or(error)
+            }
+            result => result,
+        }
+    }
+
+    pub(crate) async fn connect_to_topic(target: &Target, given: &str) -> Result<Self> {
+        let mut name = given.to_owned();
+        let client = target.connect_to_topic(&mut name).await?;
+        let topic: TopicRow = client.get(&Path::new(["topics", &name])).await?;
+        Ok(Self { client, name: topic.name.clone(), subscription: None, topic: Some(topic) })
     }
 
     async fn existing(target: &Target, given: &str) -> Result<Self> {
@@ -72,33 +127,47 @@ impl Holder {
             // Only the broker knows what a short name means in a person's namespace.
             name = client.get::<QueueDetails>(&Path::new(["queues", &name])).await?.name;
         }
-        Ok(Self { client, name, subscription })
+        Ok(Self { client, name, subscription, topic: None })
     }
 
     async fn in_trash(target: &Target, given: &str) -> Option<Self> {
         let client = target.connect().await.ok()?;
         let items = trash::items(&client).await.ok()?;
         let name = trash::named(&items, given).ok()?.first()?.name.clone();
-        Some(Self { client, name, subscription: None })
+        Some(Self { client, name, subscription: None, topic: None })
+    }
+
+    pub(crate) fn of(&self) -> Of<'_> {
+        match self.topic {
+            Some(_) => Of::Topic(&self.name),
+            None if self.name.contains('/') => Of::Subscription(&self.name),
+            None => Of::Queue(&self.name),
+        }
     }
 
     /// Where a command works without `--in`.
     pub(crate) fn home(&self) -> PlaceKind {
-        if self.name.contains('/') { Parked } else { Queue }
+        match self.of() {
+            Of::Queue(_) => Queue,
+            Of::Topic(_) => Archive,
+            Of::Subscription(_) => Parked,
+        }
     }
 
     pub(crate) async fn places(&self, kinds: &[PlaceKind]) -> Result<Places> {
-        let mut listed = list(&self.client, Some(&self.name)).await?;
+        let mut listed = list(&self.client, Some(self.of())).await?;
         listed.places.retain(|place| kinds.contains(&place.kind));
         Ok(listed)
     }
 }
 
-/// The places of `QUEUE` or `TOPIC/SUBSCRIPTION`, or else all that belong to the user's namespace.
-pub(crate) async fn list(client: &Client, name: Option<&str>) -> Result<Places> {
+/// The places of one queue, topic or subscription, or else all that belong to the user's namespace.
+pub(crate) async fn list(client: &Client, of: Option<Of<'_>>) -> Result<Places> {
     let (path, own) = (Path::new(["places"]), client.namespace().and_then(Namespace::confinement));
-    let path = match name {
-        Some(name) => path.with(if name.contains('/') { "subscription" } else { "queue" }, name),
+    let path = match of {
+        Some(Of::Queue(name)) => path.with("queue", name),
+        Some(Of::Topic(name)) => path.with("topic", name),
+        Some(Of::Subscription(name)) => path.with("subscription", name),
         None => path.with_optional("namespace", own),
     };
     let mut listed: Places = client.persist(Method::GET, &path, Vec::new()).await?;

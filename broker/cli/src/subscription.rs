@@ -38,6 +38,16 @@ pub(crate) async fn connect(
     Ok((client, Some(Subscription { topic: topic.clone(), status })))
 }
 
+/// As [`connect`], for a command that takes no queue.
+pub(crate) async fn connect_to_one(target: &Target, mut argument: String) -> Result<(Client, Subscription)> {
+    if argument.contains('/')
+        && let (client, Some(subscription)) = connect(target, &mut argument).await?
+    {
+        return Ok((client, subscription));
+    }
+    bail!("write TOPIC/SUBSCRIPTION; `cmq topics` lists them")
+}
+
 /// Fails if `name` is a topic and no queue.
 async fn refuse_topic(client: &Client, name: &str) -> Result<()> {
     let path = Path::new(["topics"]).with("search", name);
@@ -104,6 +114,11 @@ impl Subscription {
     /// `TOPIC/SUBSCRIPTION`, as the broker stores both names.
     pub(crate) fn stored_name(&self) -> String {
         format!("{}/{}", self.status.topic, self.status.name)
+    }
+
+    /// The path of its status.
+    pub(crate) fn own_path(&self) -> Path {
+        Path::new(["topics", &self.topic, "subscriptions", &self.status.name])
     }
 
     /// The path of one of its calls, such as `pause`.

@@ -1,4 +1,4 @@
-//! A point in time as users write it: an age, or a time.
+//! Times as users write them: an age, a time, or a length.
 
 use anyhow::{Context, Result};
 use jiff::{Span, SpanRelativeTo, Timestamp};
@@ -12,14 +12,8 @@ pub(crate) enum When {
 impl When {
     pub(crate) fn parse(text: &str) -> Result<Self> {
         let time = || text.parse::<Timestamp>().ok()?.as_millisecond().try_into().ok().map(Self::UnixMs);
-        let age = || {
-            // `14:00:00` parses as a span, but the user means a time of day.
-            let span = text.parse::<Span>().ok().filter(|_| !text.contains(':'))?;
-            let age = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-            Some(Self::SecondsAgo(age.as_secs().unsigned_abs()))
-        };
         time()
-            .or_else(age)
+            .or_else(|| seconds_of_span(text).map(Self::SecondsAgo))
             .context("expected an age such as 10m, or a time with an offset such as 2030-01-31T03:00:00Z")
     }
 
@@ -30,6 +24,18 @@ impl When {
             Self::SecondsAgo(age) => now_ms.saturating_sub(age.saturating_mul(1_000)),
         }
     }
+}
+
+/// The seconds of a length such as `7d`.
+pub(crate) fn parse_length(text: &str) -> Result<u32> {
+    let seconds = seconds_of_span(text).and_then(|seconds| seconds.try_into().ok());
+    seconds.context("expected a length such as 12h or 7d")
+}
+
+fn seconds_of_span(text: &str) -> Option<u64> {
+    // `14:00:00` parses as a span, but the user means a time of day.
+    let span = text.parse::<Span>().ok().filter(|_| !text.contains(':'))?;
+    Some(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_secs().unsigned_abs())
 }
 
 #[cfg(test)]

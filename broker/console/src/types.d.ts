@@ -6,6 +6,7 @@ type Schemas = components["schemas"];
 
 export type Access = Schemas["AccessInfo"];
 export type AcknowledgeResponse = Schemas["AcknowledgeResponse"];
+export type Archive = Schemas["Archive"];
 export type Attribute = Schemas["Attribute"];
 export type BlockedGroup = Schemas["BlockedGroup"];
 export type BlockedGroups = Schemas["BlockedGroups"];
@@ -49,6 +50,9 @@ export type ReceivedMessage = Schemas["ReceivedMessage"];
 export type Redrive = Schemas["Redrive"];
 export type RemovalCount = Schemas["RemovalCount"];
 export type Replaced = Schemas["Replaced"];
+export type Replay = Schemas["ReplayStatus"];
+export type ReplayCount = Schemas["ReplayCount"];
+export type ReplaySpan = Schemas["ReplaySpan"];
 export type Sample = Schemas["Sample"];
 export type Schedule = Schemas["ScheduleStatus"];
 export type Selection = Schemas["Selection"];

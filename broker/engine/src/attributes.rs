@@ -135,6 +135,9 @@ pub struct QueueAttributes {
     /// A relay ignores message groups, so its backlog takes no state memory, and a FIFO relay hands out the messages of a shard in the
     /// order of their addresses. Lanes that an upgrade or a repair left in a FIFO relay go first, and have no place in that order.
     pub is_relay: bool,
+    /// Whether this relay is the archive of a topic. Its messages are meant to expire, so they then count as deleted, and skip the trash.
+    /// Set by the catalogue alone.
+    pub is_archive: bool,
 }
 
 /// By this limit, which no other queue may have, stored attributes tell a relay.
@@ -142,6 +145,8 @@ const RELAY_GROUP_LIMIT: u32 = u32::MAX;
 
 /// Introduces a receive rate, in the place where other attributes begin with their kind. Only engine version 6 has any.
 const RATE_TAG: u8 = 40;
+/// Marks an archive, ahead of all else. Only engine version 6 has any.
+const ARCHIVE_TAG: u8 = 41;
 
 impl From<QueueSettings> for QueueAttributes {
     /// A standard queue.
@@ -200,6 +205,9 @@ impl QueueAttributes {
             max_delayed,
             paused,
         } = self.settings;
+        if self.is_archive {
+            out.u8(ARCHIVE_TAG);
+        }
         if let Some(rate) = receives_per_second {
             out.u8(RATE_TAG).int(rate.into());
         }
@@ -231,7 +239,11 @@ impl QueueAttributes {
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (receives_per_second, kind) = match from.u8()? {
+        let (is_archive, first) = match from.u8()? {
+            ARCHIVE_TAG => (true, from.u8()?),
+            first => (false, first),
+        };
+        let (receives_per_second, kind) = match first {
             RATE_TAG => (Some(from.int32()?), from.u8()?),
             kind => (None, kind),
         };
@@ -269,6 +281,6 @@ impl QueueAttributes {
             }
             _ => return Err(from.error()),
         };
-        Ok(Self { kind, content_based_deduplication, settings, dead_letter, closed, is_relay })
+        Ok(Self { kind, content_based_deduplication, settings, dead_letter, closed, is_relay, is_archive })
     }
 }

@@ -171,7 +171,7 @@ pub enum CatalogueEvent {
     Reloaded(Vec<Arc<QueueEntry>>),
     /// The queue is as given from now on.
     Put(Arc<QueueEntry>),
-    /// The queue is gone; a topic, with its subscriptions.
+    /// The queue is gone; a topic, with its subscriptions and its archive.
     Removed(Arc<QueueEntry>),
     /// These are the nodes that the Broker wants.
     Members(Vec<Seat>),

@@ -56,6 +56,7 @@ fn attributes() -> QueueAttributes {
         }),
         closed: false,
         is_relay: false,
+        is_archive: false,
         settings: QueueSettings {
             delay_seconds: 201,
             visibility_timeout_seconds: 202,

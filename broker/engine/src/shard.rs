@@ -440,11 +440,12 @@ impl Shard {
         let result = operation(queue, &mut context);
         self.prepared.steps_left = context.steps;
         self.sizes = self.sizes.plus(&queue.sizes()).minus(&sizes);
-        if self.is_counting {
-            self.totals += queue.totals.since(totals);
-        } else {
+        if !self.is_counting {
             queue.uncounted += queue.totals.since(totals);
             queue.totals = totals;
+        } else if !queue.attributes.is_archive {
+            // The records of an archive would count each publish once more.
+            self.totals += queue.totals.since(totals);
         }
         if queue.floor().is_set() {
             self.prepared.floored.insert(id);

@@ -6,6 +6,9 @@
 
 use crate::attributes::QueueId;
 
+/// The label in which a subscription keeps the cursors of its replay. They pass a record once its transfer is stored, as a delete would.
+pub const REPLAY_LABEL: &str = "engine:replay";
+
 /// What a transfer does to the stored bytes, once its source is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transfer {

@@ -70,6 +70,9 @@ pub const TAKE_SINCE: u32 = 6;
 /// The first version whose queues may have [`receives_per_second`](crate::attributes::QueueSettings::receives_per_second).
 pub const RATE_SINCE: u32 = 6;
 
+/// The first version whose topics may have an [archive](crate::catalogue::Role::Archive), and whose subscriptions can replay it.
+pub const ARCHIVES_SINCE: u32 = 6;
+
 const LINEAGES_SINCE: u32 = 6;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
@@ -182,6 +185,11 @@ impl EngineVersion {
     /// See [`TAKE_SINCE`].
     pub(crate) fn has_takes(&self) -> bool {
         self.number >= TAKE_SINCE
+    }
+
+    /// See [`ARCHIVES_SINCE`].
+    pub(crate) fn has_archives(&self) -> bool {
+        self.number >= ARCHIVES_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

@@ -1,5 +1,6 @@
 //! The catalogue, by subject. Here are the commands that all subjects use.
 
+mod archives;
 mod dead_letters;
 mod members;
 mod owners;

@@ -38,6 +38,7 @@ fn attributes() -> impl Strategy<Value = QueueAttributes> {
             dead_letter: dead_letter.map(|(queue, rule)| DeadLetterPolicy { queue: QueueId(queue), rule }),
             closed,
             is_relay: !closed && numbers[5] > numbers[6],
+            is_archive: !closed && numbers[5] > numbers[6] && numbers[0] > numbers[1],
             settings: QueueSettings {
                 delay_seconds: numbers[0],
                 visibility_timeout_seconds: numbers[1],

@@ -141,6 +141,7 @@ fn attributes_arrive() {
             dead_letter: None,
             closed: false,
             is_relay: false,
+            is_archive: false,
             settings: QueueSettings {
                 delay_seconds: 1,
                 visibility_timeout_seconds: 2,

@@ -113,6 +113,7 @@ impl<'a> Resolver<'a> {
             base_url: None,
             deletion_policy: spec.deletion_policy,
             draining: false,
+            replay: spec.replay(),
         };
         check_declared_subscription(&subscription, &topic.declaration()).map_err(|error| match error {
             TopicError::Filter(_) => rejected(object, &["spec", filter_field], &error),

@@ -20,8 +20,21 @@ pub struct TopicsFigures {
     pub totals: TopicTotals,
     /// The topics with series of their own, each with its published messages.
     pub published: Vec<(String, u64)>,
+    /// The archives with series of their own.
+    pub archives: Vec<ArchiveFigures>,
     /// The subscriptions with series of their own.
     pub shown: Vec<SubscriptionFigures>,
+}
+
+/// The archive of one topic.
+#[derive(Clone, Debug)]
+pub struct ArchiveFigures {
+    /// The name of the topic.
+    pub topic: String,
+    /// Bytes of its messages.
+    pub bytes: u64,
+    /// Age of its oldest message; 0 if it is empty.
+    pub age_ms: u64,
 }
 
 /// One subscription.
@@ -97,6 +110,10 @@ pub(super) fn families(figures: &TopicsFigures) -> Vec<MetricFamily> {
     });
     let published =
         figures.published.iter().map(|(topic, count)| counter_of(&[("topic", topic)], *count as f64));
+    let of_archives = |name, help, value: fn(&ArchiveFigures) -> f64| {
+        let series = figures.archives.iter().map(|one| gauge_of(&[("topic", &one.topic)], value(one)));
+        family(name, help, MetricType::GAUGE, series.collect())
+    };
     let mut families = vec![
         gauge("cmq_topics", "Topics that exist.", figures.topics as f64),
         gauge("cmq_subscriptions", "Subscriptions that exist.", figures.subscriptions as f64),
@@ -129,6 +146,14 @@ pub(super) fn families(figures: &TopicsFigures) -> Vec<MetricFamily> {
             "Messages published to a topic.",
             MetricType::COUNTER,
             published.collect(),
+        ),
+        of_archives("cmq_topic_archive_bytes", "Bytes of the messages in the archive of a topic.", |one| {
+            one.bytes as f64
+        }),
+        of_archives(
+            "cmq_topic_archive_age_seconds",
+            "Age of the oldest message in the archive of a topic. It stays below the retention if `maxBytes` is the limit.",
+            |one| one.age_ms as f64 / 1_000.0,
         ),
     ];
     families.extend(GAUGES.map(|series| of_each(&figures.shown, series, MetricType::GAUGE, gauge_of)));

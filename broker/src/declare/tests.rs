@@ -15,6 +15,7 @@ use super::*;
 
 mod cases;
 mod held;
+mod history;
 mod omissions;
 mod problems;
 mod stage;

@@ -27,14 +27,6 @@ fn write(dir: &TempDir, name: &str, text: &str) -> String {
     path.to_str().unwrap().into()
 }
 
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(Instant::now() < deadline, "{what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
 fn send(broker: &Broker, queue: &str) -> Value {
     broker.call(&format!("Action=SendMessage&queueName={queue}&msgBody=0123456789"))["code"].take()
 }

@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::ReplayStatus;
 use crate::accepted::Accepted;
 
 /// The state of the subscription.
@@ -13,8 +14,8 @@ pub struct SubscriptionStatus {
     /// The `metadata.generation` that this status is about; -1 at first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Ready` says whether the spec is in force, and `Delivering` whether the target accepts messages. `Reconciling`
-    /// and `Stalled` are there while they are true.
+    /// `Ready` says whether the spec is in force, and `Delivering` whether the target accepts messages. `Reconciling`,
+    /// `Stalled` and `ReplayFailed` are there while they are true.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -53,6 +54,9 @@ pub struct SubscriptionStatus {
     /// `whenBacklogFull` of the Topic applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abandoned: Option<bool>,
+    /// The latest replay, whether the spec or `cmq replay` has ordered it. Left out if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplayStatus>,
     /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub renaming: bool,

@@ -64,3 +64,39 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: dropping}
 spec: {brokerRef: {name: other}, whenBacklogFull: Drop}
+---
+# spec.archive.retentionSeconds: to 31536000
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: forever}
+spec: {brokerRef: {name: other}, archive: {retentionSeconds: 31536001}}
+---
+# spec.archive.retentionSeconds: a whole number
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: no-retention}
+spec: {brokerRef: {name: other}, archive: {}}
+---
+# spec.archive.maxBytes: 2097152
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: tiny}
+spec: {brokerRef: {name: other}, archive: {retentionSeconds: 60, maxBytes: 1024}}
+---
+# spec.replay.from: a time with its zone
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: no-zone}
+spec: {topicRef: {name: letters}, queueRef: {name: letters}, replay: {from: "2026-01-31T09:00:00"}}
+---
+# spec.replay.from: a time with its zone
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: no-such-day}
+spec: {topicRef: {name: letters}, queueRef: {name: letters}, replay: {from: "2026-02-30T09:00:00Z"}}
+---
+# spec.replay.until: later than from
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: backwards}
+spec: {topicRef: {name: letters}, queueRef: {name: letters}, replay: {from: "2026-01-31T09:00:00Z", until: "2026-01-31T10:00:00+02:00"}}

@@ -29,3 +29,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: defaults}
 spec: {bindingCredentials: ServiceAccount}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: archived}
+spec: {brokerRef: {name: other}, archive: {retentionSeconds: 31536000, maxBytes: 107374182400, sharesHistory: true}}

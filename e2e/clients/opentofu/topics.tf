@@ -52,11 +52,13 @@ resource "aws_sns_topic" "payments" {
   fifo_topic                  = true
   fifo_throughput_scope       = "MessageGroup"
   content_based_deduplication = true
+  archive_policy              = jsonencode({ MessageRetentionPeriod = 30 })
   tags                        = { "cmq.dev/grants" = "web:send" }
 }
 
 resource "aws_sns_topic_subscription" "ledger" {
-  topic_arn = aws_sns_topic.payments.arn
-  protocol  = "sqs"
-  endpoint  = aws_sqs_queue.subscriber["ledger.fifo"].arn
+  topic_arn     = aws_sns_topic.payments.arn
+  protocol      = "sqs"
+  endpoint      = aws_sqs_queue.subscriber["ledger.fifo"].arn
+  replay_policy = jsonencode({ PointType = "Timestamp", StartingPoint = aws_sns_topic.payments.beginning_archive_time })
 }

@@ -7,6 +7,7 @@
 import base64
 import json
 import sys
+import time
 import unittest
 import uuid
 from pathlib import Path
@@ -198,6 +199,49 @@ class Queues(Case):
         self.subscribe(f"{dead.arn}-missing", RedrivePolicy=json.dumps({"deadLetterTargetArn": dead.arn}))
         self.publish("m")
         self.assertEqual(json.loads(dead.next()["Body"])["Message"], "m")
+
+
+class Archives(Case):
+    def keep(self, policy: str) -> None:
+        sns.set_topic_attributes(TopicArn=self.topic, AttributeName="ArchivePolicy", AttributeValue=policy)
+
+    def replay_policy(self) -> str:
+        return json.dumps({"PointType": "Timestamp", "StartingPoint": self.attribute("BeginningArchiveTime")})
+
+    def test_a_new_subscriber_replays_and_goes_on_live(self) -> None:
+        week = '{"MessageRetentionPeriod": "7"}'
+        fifo = {"FifoTopic": "true", "ContentBasedDeduplication": "true"}
+        self.topic = self.create(f"{self.name}.fifo", ArchivePolicy=week, **fifo)
+        self.addCleanup(self.keep, "{}")
+        self.assertEqual(self.attribute("ArchivePolicy"), week)
+        self.assertRaises(sns.exceptions.InvalidStateException, sns.delete_topic, TopicArn=self.topic)
+
+        ids = [self.publish(message, MessageGroupId="g")["MessageId"] for message in "ab"]
+        queue, policy = Queue(self, fifo=True), self.replay_policy()
+        arn = self.subscribe(queue.arn, ReplayPolicy=policy)
+        ids.append(self.publish("c", MessageGroupId="g")["MessageId"])
+        envelopes = [json.loads(body) for body in queue.bodies(3)]
+        self.assertEqual([each["MessageId"] for each in envelopes], ids)
+        self.assertEqual([each.get("Replayed") for each in envelopes], [True, True, None])
+
+        for _ in range(600):
+            shown = sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]
+            if shown["ReplayStatus"] not in ("Pending", "In progress"):
+                break
+            time.sleep(0.1)
+        self.assertEqual((shown["ReplayPolicy"], shown["ReplayStatus"]), (policy, "Completed"))
+
+    def test_a_standard_topic_replays_a_raw_copy(self) -> None:
+        self.keep('{"MessageRetentionPeriod": 1}')
+        self.addCleanup(self.keep, "{}")
+        queue = Queue(self)
+        arn = self.subscribe(queue.arn, RawMessageDelivery="true")
+        self.publish("m", MessageAttributes=ATTRIBUTES)
+        self.assertEqual(queue.next()["MessageAttributes"], ATTRIBUTES)
+        policy = self.replay_policy()
+        sns.set_subscription_attributes(SubscriptionArn=arn, AttributeName="ReplayPolicy", AttributeValue=policy)
+        copy, mark = queue.next(), {"Replayed": {"DataType": "String", "StringValue": "true"}}
+        self.assertEqual((copy["Body"], copy["MessageAttributes"]), ("m", ATTRIBUTES | mark))
 
 
 @needs_plain_key

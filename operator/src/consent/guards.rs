@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use cmq_admin::byte_size;
+use cmq_admin::topics::{Archive, shortens_archive};
 use cmq_crds::broker::BrokerSpec;
 use cmq_crds::queue::QueueSpec;
 use cmq_crds::subscription::FilterPolicyScope;
@@ -74,6 +75,7 @@ static QUEUE: LazyLock<Vec<Guard>> = LazyLock::new(|| {
 const TOPIC: &[Guard] = &[
     guard("whenBacklogFull", "subscriptions may miss messages")
         .when(|old, _| old["whenBacklogFull"] == "Refuse"),
+    guard("archive", "archived messages are dropped").when(has_shorter_archive).even_if_written(),
     GRANTS,
 ];
 
@@ -114,6 +116,8 @@ struct Guard {
     needs_parent: bool,
     /// Whether the field is a map in which each entry protects.
     guards_entries: bool,
+    /// Whether a value that somebody wrote needs consent too, because nothing brings back what a typo in it drops.
+    guards_value: bool,
     /// Whether the removal has its effect, by the old and the new spec.
     applies: fn(&Value, &Value) -> bool,
     /// What the field is to a queue, if [`losses`] judges it.
@@ -121,7 +125,15 @@ struct Guard {
 }
 
 const fn guard(name: &'static str, effect: &'static str) -> Guard {
-    Guard { name, effect, needs_parent: false, guards_entries: false, applies: |_, _| true, protection: None }
+    Guard {
+        name,
+        effect,
+        needs_parent: false,
+        guards_entries: false,
+        guards_value: false,
+        applies: |_, _| true,
+        protection: None,
+    }
 }
 
 impl Guard {
@@ -131,6 +143,10 @@ impl Guard {
 
     const fn by_entry(self) -> Self {
         Self { guards_entries: true, ..self }
+    }
+
+    const fn even_if_written(self) -> Self {
+        Self { guards_value: true, ..self }
     }
 
     const fn within_parent(self) -> Self {
@@ -159,6 +175,11 @@ fn has_load_balancer(_: &Value, new: &Value) -> bool {
 fn has_fewer_copies(old: &Value, new: &Value) -> bool {
     let factor = |spec: &Value| spec["replicationFactor"].as_u64().max(spec["maxVoters"].as_u64());
     factor(new) < factor(old)
+}
+
+fn has_shorter_archive(old: &Value, new: &Value) -> bool {
+    let [old, new] = [old, new].map(|spec| Archive::deserialize(&spec["archive"]).ok());
+    shortens_archive(old, new)
 }
 
 fn has_no_filter(_: &Value, new: &Value) -> bool {
@@ -207,6 +228,11 @@ impl Removal {
         &self.path
     }
 
+    /// Whether the new spec may still have the field, with a value that protects less.
+    pub(super) fn may_be_lowered(&self) -> bool {
+        self.guard.guards_value
+    }
+
     /// The value of the field in `new`, with what it has lost since `old`.
     pub(super) fn undo(&self, old: &Value, new: &Value) -> Value {
         let (old, new) = (at(old, &self.path), at(new, &self.path));
@@ -223,12 +249,13 @@ impl Removal {
         path.strip_prefix(&self.path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// Where the new spec has its value from; `Written` unless that is the default, or lacks a part.
+    /// Where the new spec has its value from; `Written` unless that is the default, lacks a part, or is itself guarded.
     fn origin(&self, kind: &str, old: &Value, new: &Value, authorship: &Authorship<'_>) -> Origin {
         let mut entries =
             at(old, &self.path).as_object().filter(|_| self.guard.guards_entries).into_iter().flatten();
         match new.pointer(&self.path) {
             None => Origin::Defaulted,
+            Some(_) if self.guard.guards_value => Origin::Defaulted,
             Some(map) if entries.any(|(key, _)| map[key].is_null()) => Origin::Defaulted,
             Some(list) if has_truncated_item(at(old, &self.path), list) => Origin::Defaulted,
             Some(value) if is_default(kind, &self.path, value) => authorship.origin(&self.path, value),

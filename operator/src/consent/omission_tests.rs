@@ -13,7 +13,7 @@ const HARMLESS: &[(&str, &str)] = &[
         "access/keysSecretRef access/serviceAccounts/* allowedNamespaces/names allowedNamespaces/selector \
          networkPolicy/clients networkPolicy/clients/names networkPolicy/clients/selector networkPolicy/monitoring \
          networkPolicy/monitoring/names networkPolicy/monitoring/selector service push/allowedNetworks push/allowedNamespaces \
-         push/clusterDomain grants publishers subscribers bindingCredentials selfService people",
+         push/clusterDomain grants publishers subscribers bindingCredentials selfService people archive/sharesHistory",
     ),
     ("closed pods stay closed, and open ones wait for an answer", "access/anonymous"),
     (
@@ -26,7 +26,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "the default keeps volumes, backups and messages",
-        "deletionPolicy storage/deletionPolicy restore/* backup/keep backup/suspend backup/folder retry",
+        "deletionPolicy storage/deletionPolicy restore/* backup/keep backup/suspend backup/folder retry archive/maxBytes",
     ),
     (
         "backups fail and alert, and the earlier ones stay",
@@ -44,6 +44,7 @@ const HARMLESS: &[(&str, &str)] = &[
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
          receivesPerSecond http/maxConcurrency access/mayCreate storage/encrypted",
     ),
+    ("a replay goes on, or one that reaches further takes its place", "replay/*"),
     ("the Secret gets its default name, and programs that run keep their credentials", "bindingSecretName"),
     ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),
     ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),

@@ -114,6 +114,7 @@ Topic:
     bindingSecretName: binding
     bindingCredentials: ServiceAccount
     whenBacklogFull: Refuse
+    archive: {retentionSeconds: 86400, maxBytes: 1073741824, sharesHistory: true}
     trace: true
     deletionPolicy: DeleteIfEmpty
 Subscription:

@@ -92,6 +92,34 @@ fn consent_names_every_field_and_counts_once() {
 }
 
 #[test]
+fn an_archive_keeps_less_only_with_consent() {
+    let change = |old: &Value, archive: &Value| {
+        recorded(applied("Topic", &json!({ "archive": archive }), old).unwrap(), &Value::Null)
+    };
+    let day = json!({ "retentionSeconds": 86_400 });
+    let old = change(&Value::Null, &day);
+    let more = json!({ "retentionSeconds": 86_401 });
+    assert_eq!(change(&old, &more)["held"], Value::Null);
+    for less in [
+        Value::Null,
+        json!({ "retentionSeconds": 8_640 }),
+        json!({ "retentionSeconds": 86_401, "maxBytes": 1 << 30 }),
+    ] {
+        let mut held = change(&old, &less);
+        assert_eq!(held["spec"]["archive"], day, "{less}");
+        assert!(held["held"].as_str().unwrap().starts_with("leaves out or lowers archive"), "{held}");
+        held["metadata"]["annotations"][ALLOW_REMOVAL] = "archive".into();
+        let consented = change(&held, &less);
+        assert_eq!(consented["spec"]["archive"], less);
+        assert_eq!(
+            change(&change(&consented, &more), &less)["spec"]["archive"],
+            more,
+            "a consent counts once"
+        );
+    }
+}
+
+#[test]
 fn only_keys_and_tokens_need_consent_to_give_way_to_generated_keys() {
     let keys = json!({ "name": "a", "key": "b" });
     let (open, closed) = (json!({ "anonymous": true }), json!({ "anonymous": false }));

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use super::status;
 use super::validate::DeadLetters;
 use crate::admin::{Change, Declared, Problem, ProblemCode};
-use crate::broker_state::{engine_waits, is_stopped, lacks_rates, lacks_shards, serves};
+use crate::broker_state::{engine_waits, is_stopped, lacks_shards, require_version_6, serves};
 use crate::context::Context;
 use crate::naming::Claim;
 use crate::queue_state::{Home, broker_of, has_schedules, was_declared};
@@ -50,11 +50,8 @@ pub(super) fn gate(queue: &Queue, home: &Home, broker: &Broker) -> Result<(), Ve
     if let Some(verdict) = engine_waits(broker) {
         return Err(verdict);
     }
-    if queue.spec.definition.settings.receives_per_second.is_some() && lacks_rates(broker) {
-        let detail = format!(
-            "spec.receivesPerSecond needs engine version 6; leave it out, or finish the upgrade of Broker {key}"
-        );
-        return Err(Verdict::waiting(Reason::EngineWaits, detail));
+    if queue.spec.definition.settings.receives_per_second.is_some() {
+        require_version_6("receivesPerSecond", broker)?;
     }
     // Its message groups stay for good on the shards that there are when it is created.
     let has_groups = queue.spec.definition.fifo.is_some() || queue.spec.definition.settings.groups.is_some();

@@ -1,7 +1,7 @@
 //! Declare calls to a Broker, with failover between its pods.
 
 use cmq_admin::topics::{
-    DeclareTopicsRequest, DeclareTopicsResponse, ObjectName, Outcome, SubscriptionDeletion,
+    DeclareTopicsRequest, DeclareTopicsResponse, ObjectName, Outcome, ProblemCode, SubscriptionDeletion,
     SubscriptionStatus, TopicWithdrawal,
 };
 
@@ -53,6 +53,10 @@ fn withdrawn(response: DeclareTopicsResponse) -> Vec<Outcome<Result<u64, Verdict
     let outcome = |outcome| match (outcome, waits_for) {
         (Outcome::Done(()), _) => Outcome::Done(Ok(response.dropped)),
         (Outcome::Problem(_), Some(status)) => Outcome::Done(Err(draining(status))),
+        (Outcome::Problem(problem), None) if problem.code == ProblemCode::ConsentRequired => {
+            let detail = "messages in its archive; to delete them too, set spec.deletionPolicy to Delete";
+            Outcome::Done(Err(Verdict::waiting(Reason::ConsentRequired, detail)))
+        }
         (Outcome::Problem(problem), None) => Outcome::Problem(problem),
     };
     response.withdraw_topics.into_iter().chain(response.withdraw_subscriptions).map(outcome).collect()

@@ -3,8 +3,8 @@
 //! A subscription that stayed behind would keep delivering, and clients cannot remove a declared one. So a deletion waits for a
 //! Broker that is down, unless that Broker or the object's namespace is being deleted too.
 //!
-//! A deletion waits for undelivered messages, but a namespace never does. Nor does an object whose Broker is deleted too, and keeps its
-//! volumes. Both leave the messages on the broker, where the same object finds them again.
+//! A deletion waits for undelivered and archived messages, but a namespace never does. Nor does an object whose Broker is deleted too,
+//! and keeps its volumes. Both leave the messages on the broker, where the same object finds them again.
 
 use cmq_admin::topics::SubscriptionDeletion;
 
@@ -76,7 +76,7 @@ pub(super) async fn withdraw<K: PubSubKind>(
         policy == SubscriptionDeletion::Delete || !object.was_declared() || stays_on_volumes;
     // An object that is not being deleted moves to another Broker, and would miss the publishes there.
     let cannot_wait = leaves_backlog || !is_deleting(object);
-    let is_silent = withdrawn.as_ref().is_err_and(|verdict| verdict.reason != Reason::Draining);
+    let is_silent = withdrawn.as_ref().is_err_and(|verdict| !waits_for_messages(verdict));
     deletion::note_silence(object, context, is_silent && is_deleting(object));
     let is_overdue = deletion::waited(object, context) >= PATIENCE;
     match withdrawn {
@@ -89,7 +89,7 @@ pub(super) async fn withdraw<K: PubSubKind>(
             );
             Ok((Reason::MessagesDropped, note))
         }
-        Err(verdict) if verdict.reason == Reason::Draining && cannot_wait => {
+        Err(verdict) if waits_for_messages(&verdict) && cannot_wait => {
             Ok((Reason::Retained, format!("the {} stays on Broker {key} with {}", K::LABEL, verdict.detail)))
         }
         Err(verdict) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
@@ -118,7 +118,12 @@ async fn warn_other_teams<K: PubSubKind>(context: &Context, object: &InForce<K>)
 
 /// Whether a deletion waits for the object to finish its work, and not for its broker.
 pub(super) fn is_in_use(verdict: &Verdict) -> bool {
-    matches!(verdict.reason, Reason::InUse | Reason::RenameWaits | Reason::Draining)
+    matches!(verdict.reason, Reason::InUse | Reason::RenameWaits) || waits_for_messages(verdict)
+}
+
+/// Whether the broker has refused a withdrawal, because it would drop undelivered or archived messages.
+fn waits_for_messages(verdict: &Verdict) -> bool {
+    matches!(verdict.reason, Reason::Draining | Reason::ConsentRequired)
 }
 
 fn check_unused(mut dependents: Vec<Key>) -> Result<(), Verdict> {

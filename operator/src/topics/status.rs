@@ -11,7 +11,7 @@ use cmq_crds::topic::{Topic, TopicStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{PubSubKind, cleanup, filter_doubt, is_deleting, references};
+use super::{PubSubKind, cleanup, filter_doubt, history, is_deleting, references};
 use crate::binding::Standing;
 use crate::broker_state::enforces_grants;
 use crate::coarse::two_digits;
@@ -48,6 +48,7 @@ pub(super) fn of_topic(
             status.address = broker.and_then(references::address);
             status.arn = Some(row.arn.clone());
             status.subscriptions = Some(row.subscriptions.into());
+            status.archive = row.archived.map(history::archive_status);
             vec![declared(topic, broker)]
         }
         Err(verdict) => blocked(topic, verdict, failing_for),
@@ -94,11 +95,14 @@ pub(super) fn of_subscription(
     } else if let Some(verdict) = verdict {
         findings.push(finding(ConditionType::Delivering, State::Unknown, verdict.reason, &verdict.detail));
     }
+    let mut status = with_figures(before, report);
+    if let Some(failure) = status.replay.as_ref().and_then(|replay| replay.failure.as_deref()) {
+        findings.push(finding(ConditionType::ReplayFailed, State::True, Reason::ReplayFailed, failure));
+    }
     for finding in &mut findings {
         finding.message = finding.message.replace(PLACEHOLDER, path);
     }
     let generation = subscription.metadata.generation.unwrap_or_default();
-    let mut status = with_figures(before, report);
     // The broker reports a successor from its handover on, but only its own declaration ends the rename.
     if let Report::Row(reported) = report
         && (verdict.is_none() || !status.renaming)
@@ -117,7 +121,11 @@ pub(super) fn shows_state(status: &SubscriptionStatus, report: &Report) -> bool 
     match report {
         Report::Pending => true,
         Report::Missing => shown.is_none(),
-        Report::Row(row) => shown == Some(delivering(row).reason),
+        Report::Row(row) => {
+            let reported = row.replay.as_ref().map(|replay| history::replay_status(replay).state);
+            shown == Some(delivering(row).reason)
+                && status.replay.as_ref().map(|replay| &replay.state) == reported.as_ref()
+        }
     }
 }
 
@@ -140,6 +148,7 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
         status.dead_lettered = i64::try_from(reported.dead_lettered).ok();
         status.dropped = i64::try_from(reported.dropped).ok();
         status.missed = i64::try_from(reported.missed).ok().filter(|missed| *missed > 0);
+        status.replay = reported.replay.as_ref().map(history::replay_status);
     }
     status
 }
@@ -238,11 +247,11 @@ fn finding(condition: ConditionType, state: State, reason: Reason, detail: &str)
 }
 
 /// Errors can quote an endpoint's response, and `kubectl` prints them to a terminal.
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     text[..text.floor_char_boundary(DETAIL_BYTES_MAX)].replace(char::is_control, " ")
 }
 
 /// The API server stores whole seconds. With a finer time, the status would differ at each reconcile.
-fn whole_seconds(unix_ms: u64) -> Option<Time> {
+pub(super) fn whole_seconds(unix_ms: u64) -> Option<Time> {
     Timestamp::from_second(i64::try_from(unix_ms / 1_000).ok()?).ok().map(Time)
 }

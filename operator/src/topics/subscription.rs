@@ -19,8 +19,9 @@ use tokio::time::sleep;
 
 use super::controller::Tracked;
 use super::references::{self, broker_key, expected_broker, secret, stored_name, topic_key};
-use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status};
+use super::{PubSubKind, calls, cleanup, history, is_deleting, object_name, status};
 use crate::binding::Standing;
+use crate::broker_state::require_version_6;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
@@ -145,10 +146,11 @@ impl PubSubKind for Subscription {
         outcome: &Result<admin::SubscriptionStatus, Verdict>,
         _: &Standing,
     ) -> SubscriptionStatus {
+        let polled = context.pubsub.deliveries.last_report(self);
         let report = match outcome {
-            Ok(row) => status::Report::Row(row.clone().into()),
+            Ok(row) => status::Report::Row(history::with_polled_progress(row.clone(), &polled).into()),
             // An earlier declaration may still be delivering.
-            Err(_) => context.pubsub.deliveries.last_report(self),
+            Err(_) => polled,
         };
         let (key, topic) = (Key::of(self), context.pubsub.topics.cache.get(&topic_key(self)));
         let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, stored_name);
@@ -278,6 +280,9 @@ async fn declaration(
     broker: &Broker,
 ) -> Result<DeclaredSubscription, Verdict> {
     let (key, spec) = (Key::of(subscription), &subscription.spec);
+    if spec.replay.is_some() {
+        require_version_6("replay", broker)?;
+    }
     let queue_name = |reference| references::queue_name(context, &key.namespace, reference, &Key::of(broker));
     let target = match (&spec.queue_ref, &spec.http) {
         (Some(queue), None) => Target::Queue(queue_name(queue)?),
@@ -306,6 +311,7 @@ async fn declaration(
         // The withdrawal names it.
         deletion_policy: SubscriptionDeletion::default(),
         draining: is_deleting(subscription),
+        replay: spec.replay.as_ref().map(history::span),
     })
 }
 

@@ -6,6 +6,7 @@ use cmq_admin::topics::{
     self as admin, DeclareTopicsRequest, DeclaredTopic, SubscriptionDeletion, TopicRow, TopicWithdrawal,
 };
 use cmq_admin::{GrantsRequest, HandoverKind};
+use cmq_crds::broker::Broker;
 use cmq_crds::subscription::Subscription;
 use cmq_crds::topic::{FilterType, Topic, TopicStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -17,8 +18,8 @@ use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
 use super::{PubSubKind, binding, calls, object_name, status};
 use crate::binding::Standing;
-use crate::broker_state::lacks_shards;
-use crate::consent::InForce;
+use crate::broker_state::{lacks_shards, lacks_version_6, require_version_6};
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::naming::{self, Claim};
@@ -169,6 +170,9 @@ async fn declare_whole(
         wait_for_name(context, topic, lineage, key)?;
     }
     let broker = references::broker(context, key, topic).await?;
+    if topic.spec.archive.is_some() {
+        require_version_6("archive", &broker)?;
+    }
     // Message groups stay on the shards that exist when the topic is created.
     if topic.spec.fifo.is_some() && lacks_shards(&broker) && !topic.was_declared() {
         return Err(Verdict::waiting(
@@ -182,7 +186,7 @@ async fn declare_whole(
         return Err(verdict);
     }
     finalizer::put(&context.api::<Topic>(&Key::of(topic).namespace), topic).await?;
-    let request = DeclareTopicsRequest { topics: vec![declaration(topic, key)], ..Default::default() };
+    let request = DeclareTopicsRequest { topics: vec![declaration(topic, &broker)], ..Default::default() };
     calls::declare(context, key, &request, |response| response.topics).await
 }
 
@@ -237,13 +241,13 @@ fn grants_request(topic: &Topic) -> GrantsRequest {
     }
 }
 
-fn declaration(topic: &Topic, broker: &Key) -> DeclaredTopic {
+fn declaration(topic: &Topic, broker: &Broker) -> DeclaredTopic {
     let (key, spec) = (Key::of(topic), &topic.spec);
     DeclaredTopic {
         object: object_name(&key),
         topic_name: topic.wire_name().to_owned(),
         // A topic that a client created belongs to the Broker's owner, not to the teams that share the Broker.
-        adopt: labels::is_on(topic, labels::ADOPT) && key.namespace == broker.namespace,
+        adopt: labels::is_on(topic, labels::ADOPT) && key.namespace == Key::of(broker).namespace,
         fifo: spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
         content_based_deduplication: spec.fifo.as_ref().is_some_and(|fifo| fifo.content_based_deduplication),
         filter_type: match spec.filter {
@@ -258,6 +262,10 @@ fn declaration(topic: &Topic, broker: &Key) -> DeclaredTopic {
         // The withdrawal names it.
         deletion_policy: SubscriptionDeletion::default(),
         trace: spec.trace,
+        archive: spec.archive,
+        // The review of the spec has held back a consent that was used before. It cannot know of an archive that the topic has from a
+        // client, a former object or a backup, so the broker checks too.
+        may_shorten_archive: consent::is_named(topic, "archive") && !lacks_version_6(broker),
     }
 }
 

@@ -64,6 +64,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         restores::SCENARIOS,
         guards::SCENARIOS,
         topics::SCENARIOS,
+        topics::history::SCENARIOS,
         topics::undelivered::SCENARIOS,
         trust::SCENARIOS,
         teams::SCENARIOS,

@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    FilterType, Format, MessageFilter, Retry, SubscriptionDeletion, SubscriptionStatus, Target, TopicRow,
-    WhenBacklogFull,
+    Archive, FilterType, Format, MessageFilter, ReplaySpan, Retry, SubscriptionDeletion, SubscriptionStatus,
+    Target, TopicRow, WhenBacklogFull,
 };
 use crate::DeduplicationScope;
 use crate::access::Grant;
@@ -19,7 +19,7 @@ pub struct DeclareTopicsRequest {
     /// Subscriptions that should be as their objects say.
     pub subscriptions: Vec<DeclaredSubscription>,
     /// Objects whose topics are deleted, with all their subscriptions. With `DeleteIfEmpty`, a topic stays as it is while a
-    /// declared subscription has copies, or another one has copies that no queue takes now.
+    /// declared subscription has copies, another one has copies that no queue takes now, or its archive has messages.
     pub withdraw_topics: Vec<TopicWithdrawal>,
     /// Objects whose subscriptions are deleted.
     pub withdraw_subscriptions: Vec<TopicWithdrawal>,
@@ -69,6 +69,12 @@ pub struct DeclaredTopic {
     /// Whether brokers keep a trace of its publishes.
     #[serde(skip_serializing_if = "is_default")]
     pub trace: bool,
+    /// None: it keeps no history.
+    #[serde(skip_serializing_if = "is_default")]
+    pub archive: Option<Archive>,
+    /// Consents to the removal of the archive that the topic has, and to a lower retention or size limit.
+    #[serde(skip_serializing_if = "is_default")]
+    pub may_shorten_archive: bool,
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.
@@ -102,6 +108,9 @@ pub struct DeclaredSubscription {
     /// Only changes the settings of a draining subscription, such as its target. Without this, a declaration ends the draining.
     #[serde(default, skip_serializing_if = "is_default")]
     pub draining: bool,
+    /// Orders a replay from the topic's archive, unless the same span was declared last.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replay: Option<ReplaySpan>,
 }
 
 /// A Topic or Subscription object that is deleted.
@@ -202,6 +211,10 @@ pub enum ProblemCode {
     TopicMissing,
     /// The topic does not list the namespace among its subscribers.
     NamespaceNotAllowed,
+    /// The subscription asks for a replay, and the topic has no archive.
+    ArchiveMissing,
+    /// It would drop archived messages, and nobody has consented.
+    ConsentRequired,
     /// The broker may not push to that endpoint.
     EndpointNotAllowed,
     /// Too many topics or subscriptions.

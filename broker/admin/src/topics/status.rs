@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FilterType, Format, MessageFilter};
+use super::{Archive, ArchiveStatus, FilterType, Format, MessageFilter, ReplayStatus};
 use crate::access::Grant;
 use crate::{CreatedBy, DeclaredBy};
 
@@ -38,6 +38,12 @@ pub struct TopicRow {
     pub subscriptions: u32,
     /// FIFO: messages that have not reached all subscribers yet.
     pub backlog: u64,
+    /// The settings of its archive. Left out if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archive: Option<Archive>,
+    /// What its archive holds. Left out if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archived: Option<ArchiveStatus>,
 }
 
 /// A topic, who created it, and whether it is closed.
@@ -159,6 +165,9 @@ pub struct SubscriptionStatus {
     /// mean another subscription of the topic too. Paths take only the name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias: Option<String>,
+    /// Its latest replay. Left out if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplayStatus>,
 }
 
 impl SubscriptionStatus {

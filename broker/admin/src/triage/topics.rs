@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::PublishRequest;
-use crate::topics::{FilterType, Format, MessageFilter, Target};
+use crate::topics::{Archive, FilterType, Format, MessageFilter, ReplaySpan, Target};
 
 /// A topic to create. A name that ends in `.fifo` makes a FIFO topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,6 +16,9 @@ pub struct NewTopic {
     /// What its CMQ subscriptions filter by.
     #[serde(default)]
     pub filter_type: FilterType,
+    /// Default: it keeps no history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<Archive>,
 }
 
 /// A subscription to create.
@@ -32,6 +35,9 @@ pub struct NewSubscription {
     pub filter: MessageFilter,
     /// The queue that takes what is given up.
     pub dead_letter_queue: Option<String>,
+    /// The messages of the topic's archive with which it starts. Default: it gets only new ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplaySpan>,
 }
 
 /// A queue, topic or subscription that is gone.

@@ -14,6 +14,7 @@ use cmq_cluster::types::{MessageId, ServiceError};
 use cmq_cluster::walk::{Horizon, MessageQuery};
 use cmq_engine::browse::Visited;
 use cmq_engine::limits::TAKE_MESSAGES_MAX;
+use cmq_topics::TopicError;
 use cmq_triage::{Action, PlaceFilter, PlaceId, Selection};
 use hyper::StatusCode;
 use tokio::time::Instant;
@@ -24,6 +25,7 @@ use super::frame::{ApiError, Call, Parameter, Route, TEXT_MAX};
 use super::messages::{self, UNIX_MS_MIN, read_query};
 
 const QUEUE: Parameter = Parameter::new("queue", Text(TEXT_MAX), "Only those of this queue.");
+const TOPIC: Parameter = Parameter::new("topic", Text(TEXT_MAX), "Only this topic and its archive.");
 const SUBSCRIPTION: Parameter =
     Parameter::new("subscription", Text(4 * TEXT_MAX), "Only those of this `TOPIC/SUBSCRIPTION`.");
 const NAMESPACE: Parameter = Parameter::new("namespace", Text(TEXT_MAX), "Only those of this namespace.");
@@ -34,11 +36,12 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("GET /places", "listPlaces", Read, list)
             .for_teams()
-            .query(&[QUEUE, SUBSCRIPTION, NAMESPACE])
+            .query(&[QUEUE, TOPIC, SUBSCRIPTION, NAMESPACE])
             .about(
                 "List the places that hold messages, in the direction in which messages flow. While you \
                  walk them, a message may reach a place that was empty, so list them again afterwards. \
-                 In other calls, a place that has ended is empty.",
+                 In other calls, a place that has ended is empty. The messages of an archive can only be \
+                 listed, counted and erased.",
             ),
         Route::new("GET /places/{place}/messages", "listPlaceMessages", Read, list_messages)
             .shows_content()
@@ -57,7 +60,7 @@ pub(super) fn routes() -> Vec<Route> {
                  this erases them, and needs the role admin. Repeat the call as for `countMessages`.",
             ),
         step(Route::new("POST /places/{place}/erase", "eraseMessages", Change, erase)).about(
-            "Erase selected messages for good. Repeat the call as for `countMessages`. Where a \
+            "Erase selected messages for good. Repeat the call as for `countMessages`. In an archive, and where a \
              subscription delivers, it also erases what came after the horizon and names no sender, \
              because that may be the copy of an earlier publish.",
         ),
@@ -79,19 +82,22 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list(call: Call) -> Result<Places, ApiError> {
-    let filter = match [QUEUE, SUBSCRIPTION, NAMESPACE].map(|parameter| call.query.get(parameter.name)) {
-        [None, None, None] => PlaceFilter::All,
-        [Some(queue), None, None] => PlaceFilter::Queue(queue),
-        [None, Some(subscription), None] => PlaceFilter::Subscription(subscription),
-        [None, None, Some(namespace)] => PlaceFilter::Namespace(namespace),
+    let filter = match [QUEUE, TOPIC, SUBSCRIPTION, NAMESPACE].map(|parameter| call.query.get(parameter.name))
+    {
+        [None, None, None, None] => PlaceFilter::All,
+        [Some(queue), None, None, None] => PlaceFilter::Queue(queue),
+        [None, Some(topic), None, None] => PlaceFilter::Topic(topic),
+        [None, None, Some(subscription), None] => PlaceFilter::Subscription(subscription),
+        [None, None, None, Some(namespace)] => PlaceFilter::Namespace(namespace),
         _ => {
             let error =
                 ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", "there are several filters");
-            return Err(error.allowing("one of queue, subscription, namespace"));
+            return Err(error.allowing("one of queue, topic, subscription, namespace"));
         }
     };
     call.service()?.triage().places(filter).await?.ok_or_else(|| match filter {
         PlaceFilter::Queue(queue) => ServiceError::QueueMissing(queue.into()).into(),
+        PlaceFilter::Topic(topic) => TopicError::TopicMissing(topic.into()).into(),
         _ => {
             ApiError::new(StatusCode::NOT_FOUND, "subscription_not_found", "the subscription does not exist")
                 .allowing("TOPIC/SUBSCRIPTION, as GET /api/v1/subscriptions lists them")

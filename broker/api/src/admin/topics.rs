@@ -1,6 +1,8 @@
 //! The calls about topics and subscriptions.
 
+pub(super) mod archive;
 pub(super) mod manage;
+pub(super) mod replay;
 pub(super) mod sample;
 
 use std::sync::Arc;
@@ -74,6 +76,12 @@ async fn get(call: Call) -> Result<TopicDetails, ApiError> {
     let topic = service.topics().topic(call.path("topic")).await?;
     let listed = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
     Ok(TopicDetails { listed, traffic: service.monitor().topic_traffic(&topic).await? })
+}
+
+/// The topic of the path, as a list has it.
+async fn listed(call: &Call) -> Result<ListedTopic, ApiError> {
+    let topic = call.service()?.topics().topic(call.path("topic")).await?;
+    Ok(rows(call, &[topic]).await?.remove(0))
 }
 
 /// Of another team's topic, a team sees only the grants that it has itself.

@@ -137,6 +137,10 @@ impl From<TopicError> for Error {
             T::Filter(error) => error.into(),
             T::TopicMissing(_) => Self::new(Code::NotFound, "Topic does not exist"),
             T::SubscriptionMissing => Self::new(Code::NotFound, "Subscription does not exist"),
+            T::HasArchive(_) => Self::new(
+                Code::InvalidState,
+                "Invalid state: Cannot delete a topic with an ArchivePolicy; set it to {} first, which deletes the archived messages",
+            ),
             T::TooManyTopics | T::NoMemoryForTopic(_) => Self::new(Code::TopicLimitExceeded, error),
             T::TooManySubscriptions | T::NoMemoryForSubscription(_) => {
                 Self::new(Code::SubscriptionLimitExceeded, error)

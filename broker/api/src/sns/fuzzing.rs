@@ -22,13 +22,17 @@ const CALLS: [&str; 2] = [
 ];
 
 /// A name on one line, then the value.
-const ATTRIBUTES: [&str; 3] = [
+const ATTRIBUTES: [&str; 5] = [
     r#"DeliveryPolicy
 {"healthyRetryPolicy":{"minDelayTarget":1,"numRetries":9,"numNoDelayRetries":2},"throttlePolicy":{"maxReceivesPerSecond":5}}"#,
     r#"DeliveryPolicy
 {"http":{"defaultRequestPolicy":{"headerContentType":"application/json"},"disableSubscriptionOverrides":true}}"#,
     r#"RedrivePolicy
 {"deadLetterTargetArn":"arn:aws:sqs:r:0:dead"}"#,
+    r#"ArchivePolicy
+{"MessageRetentionPeriod":"30"}"#,
+    r#"ReplayPolicy
+{"PointType":"Timestamp","StartingPoint":"2026-01-01T10:00:00.000Z","EndingPoint":"2026-01-01T13:00:00+01:00"}"#,
 ];
 
 fn call(input: &[u8]) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_topics::TopicError;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::Error;
 use crate::sqs::query::{self, Node};
@@ -94,6 +94,13 @@ pub(super) fn json<T: DeserializeOwned + Default>(name: &str, value: &str) -> Re
     }
     serde_json::from_str(value)
         .map_err(|error| Error::invalid(format_args!("{name}: failed to parse JSON. {error}")))
+}
+
+/// Parses a policy that `{}` or an empty value turns off. Any other value must be whole, so that a slip turns nothing off.
+pub(super) fn policy<T: DeserializeOwned>(name: &str, value: &str) -> Result<Option<T>, Error> {
+    let members: Map<String, Value> = json(name, value)?;
+    let policy = (!members.is_empty()).then(|| serde_json::from_value(members.into())).transpose();
+    policy.map_err(|error| Error::invalid(format_args!("{name}: {error}")))
 }
 
 /// Whether two attribute values are equal, as text or as JSON.

@@ -2,6 +2,7 @@
 
 pub(super) mod attributes;
 pub(super) mod endpoint;
+mod replay_policy;
 
 use cmq_admin::access::Right;
 use cmq_engine::catalogue::Labels;
@@ -200,5 +201,9 @@ pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters)
     let update = context.service.topics().update_subscription(&arn.topic, arn.key(), |settings, labels| {
         attributes::Editor { topic: &arn.topic, settings, labels }.set(&name, &value)
     });
-    update.await.map(|()| Value::Null)
+    update.await?;
+    if name == replay_policy::NAME {
+        replay_policy::enforce(context, &arn.topic, arn.key(), &value).await?;
+    }
+    Ok(Value::Null)
 }

@@ -1,5 +1,7 @@
 //! SNS requests against a real broker. `e2e/clients/sns` covers deliveries through the SDKs.
 
+mod archives;
+
 use roxmltree::Document;
 use serde_json::{Value, json};
 
@@ -146,7 +148,6 @@ async fn bad_settings_are_refused_with_their_reason() {
         ("DeliveryPolicy", r#"{"healthyRetryPolicy":{"minDelayTarget":21}}"#, "<= maxDelayTarget"),
         ("DeliveryPolicy", r#"{"healthyRetryPolicy":{"numNoDelayRetries":4}}"#, "<= numRetries"),
         ("DeliveryPolicy", r#"{"requestPolicy":{"headerContentType":"a/b\nc: d"}}"#, "media type"),
-        ("ReplayPolicy", r#"{"PointType":"Timestamp"}"#, "rewind"),
     ] {
         assert_refused(&broker, &set("Subscription", &subscription, name, value), reason).await;
     }

@@ -1,5 +1,6 @@
 //! The actions on topics.
 
+mod archive_policy;
 pub(super) mod attributes;
 
 use cmq_admin::DeduplicationScope;

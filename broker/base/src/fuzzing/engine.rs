@@ -293,6 +293,7 @@ pub fn catalogue_commands() -> Vec<CatalogueCommand> {
             settings: Settings("{}".into()),
             labels: Default::default(),
             owner: Some(owner()),
+            archive_seconds: None,
         })))
     };
     let members =

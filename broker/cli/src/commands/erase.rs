@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::input;
 use crate::job::{Action, Job, Tally};
 use crate::kubernetes::Namespace;
-use crate::places::{self, Holder, labels};
+use crate::places::{self, Holder, Of, labels};
 use crate::selection::Selection;
 use crate::target::Target;
 use crate::terminal::format::{cell, count};
@@ -35,7 +35,7 @@ const POLL_PAUSE: Duration = Duration::from_millis(500);
     after_help = "`--search -` reads the text from standard input, which keeps it out of the shell's history."
 )]
 pub(crate) struct Erase {
-    /// Erase only in the places of this queue or TOPIC/SUBSCRIPTION [default: everywhere]
+    /// Erase only in the places of this queue or TOPIC/SUBSCRIPTION, or in the archive of this topic [default: everywhere]
     queue: Option<String>,
     #[command(flatten)]
     selection: Selection,
@@ -51,11 +51,14 @@ impl Erase {
             *text = input::text("-".as_ref())?.trim().into();
             ensure!(!text.contains('\n'), "standard input has several lines; erase one text at a time");
         }
-        let (client, name) = match &self.queue {
-            Some(given) => Holder::connect(target, given, true).await.map(|it| (it.client, Some(it.name)))?,
-            None => (target.connect().await?, None),
+        let (holder, of_broker);
+        let (client, name) = if let Some(given) = &self.queue {
+            holder = Holder::connect_or_archive(target, given, true).await?;
+            (&holder.client, Some(holder.of()))
+        } else {
+            of_broker = target.connect().await?;
+            (&of_broker, None)
         };
-        let (client, name) = (&client, name.as_deref());
         client.require_role(Role::Admin, "an erase").await?;
         let broker = client.broker().await?.name;
         let selection = self.selection.resolve(client).await?;
@@ -86,7 +89,7 @@ impl Erase {
 
         let mut unreachable = last.unreachable.clone();
         unreachable.extend(name.map(|name| {
-            format!("Copies outside {name}, such as its dead letters, need an erase without a name.")
+            format!("Copies outside {name}, such as dead letters, need an erase without a name.")
         }));
         unreachable.push("The erased bytes stay on the volumes, usually for up to a day.".into());
         let lines = [format!("Erased {}. This is out of reach:", count(erased, "message"))];
@@ -110,7 +113,7 @@ impl Erase {
 
 struct Eraser<'a> {
     client: &'a Client,
-    name: Option<&'a str>,
+    name: Option<Of<'a>>,
     job: Job<'a>,
 }
 
@@ -166,7 +169,7 @@ struct Pass {
     tallies: Vec<(Place, Tally)>,
     /// Whether nothing moved messages against the flow, from its start to its end.
     is_settled: bool,
-    /// When no dispatcher has a copy of what was erased any longer.
+    /// When no dispatcher or replay has a copy of what was erased any longer.
     quiet_at: Instant,
     unreachable: Vec<String>,
 }
@@ -199,7 +202,7 @@ impl Pass {
     /// Why it is not clean, and what to do.
     fn obstacle(&self) -> String {
         if !self.is_settled {
-            return "a redrive, undo or rewind is under way. Wait for its end or stop it, and repeat the command".into();
+            return "a redrive, undo, rewind or replay is under way. Wait for its end or stop it, and repeat the command".into();
         }
         format!("matches keep turning up in {}. Repeat the command", labels(self.places(|tally| tally.found)))
     }

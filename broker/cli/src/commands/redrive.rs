@@ -18,7 +18,7 @@ use super::Outcome;
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::job::{Action, Job, Tally};
 use crate::listing::find_reference;
-use crate::places::{self, ANYWHERE, Holder, Within};
+use crate::places::{self, Holder, OUTSIDE_ARCHIVES, Of, Within};
 use crate::selection::Selection;
 use crate::subscription::Subscription;
 use crate::target::Target;
@@ -69,7 +69,7 @@ impl Redrive {
             holder.client.resolve_queue(to).await?;
         }
         let selection = self.selection.resolve(&holder.client).await?;
-        let kinds = self.within.kinds(&[holder.home()], ANYWHERE)?;
+        let kinds = self.within.kinds(&[holder.home()], OUTSIDE_ARCHIVES)?;
         match &holder.subscription {
             Some(subscription) if !self.within.is_given() => {
                 self.redrive_subscription(&holder, subscription, selection, terminal).await
@@ -234,7 +234,7 @@ impl Redrive {
     }
 
     async fn move_from(&self, client: &Client, queue: &str, selection: api::Selection) -> Result<Tally> {
-        let mut listed = places::list(client, Some(queue)).await?;
+        let mut listed = places::list(client, Some(Of::Queue(queue))).await?;
         listed.places.retain(|place| place.kind == PlaceKind::Queue);
         self.job(client, listed, selection).run(Action::Move).await
     }

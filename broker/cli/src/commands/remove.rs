@@ -12,7 +12,7 @@ use super::Outcome;
 use crate::client::Path;
 use crate::job::{Action, Job};
 use crate::listing::find_reference;
-use crate::places::{ANYWHERE, Holder, IN_TRASH, Within};
+use crate::places::{Holder, IN_TRASH, OUTSIDE_ARCHIVES, Within};
 use crate::selection::Selection;
 use crate::subscription::Subscription;
 use crate::target::Target;
@@ -36,7 +36,7 @@ pub(crate) struct Delete {
 impl Delete {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let holder = Holder::connect(target, &self.queue, self.within.is_given()).await?;
-        let kinds = self.within.kinds(&[holder.home()], ANYWHERE)?;
+        let kinds = self.within.kinds(&[holder.home()], OUTSIDE_ARCHIVES)?;
         if let Some(id) = self.message.as_ref().filter(|_| kinds == [PlaceKind::Queue]) {
             return delete_one(&holder, id, terminal).await;
         }

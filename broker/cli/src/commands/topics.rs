@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::topics::{ListedTopic, SubscriptionStatus, TopicPage};
+use cmq_admin::topics::{ListedTopic, ReplayState, SubscriptionStatus, TopicPage, TopicRow};
+use indicatif::HumanBytes;
 use serde::Serialize;
 
 use super::Outcome;
@@ -12,12 +13,12 @@ use crate::client::Path;
 use crate::quorum::Freshness;
 use crate::subscription;
 use crate::target::Target;
-use crate::terminal::format::{cell, count, labels, time};
+use crate::terminal::format::{cell, count, duration, labels, time};
 use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
 pub(crate) struct Topics {
-    /// Show the subscriptions of this topic, with their matches, parked messages and last error
+    /// Show the archive of this topic, and its subscriptions with their matches, parked messages and last error
     #[arg(conflicts_with = "search")]
     topic: Option<String>,
     /// List only names that contain this text
@@ -55,8 +56,22 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
             "warning: {name} is closed: nobody declares it any more, so it refuses publishes."
         ));
     }
-    let lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
+    let mut lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
+    lines.extend(archive_line(&entry.topic.row));
     terminal.show_all(&freshness.mark(&[entry]), lines)
+}
+
+/// What the archive of a topic keeps and holds. None: it has none.
+pub(super) fn archive_line(topic: &TopicRow) -> Option<String> {
+    let (archive, held) = topic.archive.zip(topic.archived)?;
+    let limit = archive.max_bytes.map(|bytes| format!(", up to {}", HumanBytes(bytes))).unwrap_or_default();
+    Some(format!(
+        "Archive: keeps {}{limit}; has {} ({}) since {}",
+        duration(archive.retention_seconds),
+        count(held.messages, "message"),
+        HumanBytes(held.bytes),
+        time(held.beginning_ms),
+    ))
 }
 
 async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
@@ -84,8 +99,12 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
 }
 
 fn topic_rows(entry: &TopicEntry, freshness: Freshness) -> Vec<[String; 5]> {
-    let state =
-        labels([(entry.topic.closed, "closed"), (entry.subscriptions.is_empty(), "no subscriptions")]);
+    let archived = entry.topic.row.archived.map(|held| count(held.messages, "archived message"));
+    let state = labels([
+        (entry.topic.closed, "closed"),
+        (entry.subscriptions.is_empty(), "no subscriptions"),
+        (archived.is_some(), archived.as_deref().unwrap_or_default()),
+    ]);
     let own = state.map(|state| [entry.topic.row.name.as_str(), "-", "-", "-", &state].map(String::from));
     own.into_iter().chain(entry.subscriptions.iter().map(|status| brief_row(status, freshness))).collect()
 }
@@ -119,6 +138,8 @@ fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8
 }
 
 fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
+    let replay = status.replay.as_ref();
+    let replay_state = replay.map(|replay| replay.state);
     let parts = [
         labels([
             freshness.label(),
@@ -126,6 +147,9 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
             (status.paused, if status.paused_by_broker { "paused by the broker" } else { "paused" }),
             (status.draining, "draining"),
             (status.blocks_topic, "blocks the topic"),
+            (matches!(replay_state, Some(ReplayState::Pending | ReplayState::InProgress)), "replaying"),
+            (replay_state == Some(ReplayState::Failed), "replay failed"),
+            (replay.is_some_and(|replay| replay.span.ends_delivery), "delivery ends with its replay"),
         ]),
         subscription::matches_nothing(status)
             .then(|| format!("filter matched 0 of {}", count(status.filtered, "message"))),
@@ -143,7 +167,18 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
 
 #[cfg(test)]
 mod tests {
+    use cmq_admin::topics::ReplayStatus;
+
     use super::*;
+
+    #[test]
+    fn only_a_completed_replay_is_ok() {
+        let shown = [ReplayState::InProgress, ReplayState::Failed, ReplayState::Completed].map(|stage| {
+            let replay = Some(ReplayStatus { state: stage, ..ReplayStatus::default() });
+            state(&SubscriptionStatus { replay, ..SubscriptionStatus::default() }, Freshness::default())
+        });
+        assert_eq!(shown, ["replaying", "replay failed", "ok"]);
+    }
 
     #[test]
     fn no_state_hides_another() {

@@ -2,7 +2,7 @@
 
 use cmq_admin::topics::CopyOrigin;
 use cmq_admin::triage::Decoded;
-use cmq_admin::{Body, ListedMessage, Metadata, ReceivedMessage};
+use cmq_admin::{Body, ListedMessage, Metadata, Publish, ReceivedMessage};
 
 use super::format::{count, time, word};
 
@@ -22,6 +22,7 @@ pub(crate) fn stored(listed: &ListedMessage, preview_bytes: Option<usize>) -> Ve
         ));
     }
     lines.extend(listed.origin.iter().flat_map(origin));
+    lines.extend(listed.publish.iter().flat_map(publish));
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
     for (name, text) in &listed.decoded_attributes {
         lines.push(format!("  {name} (decoded):"));
@@ -60,6 +61,12 @@ fn origin(origin: &CopyOrigin) -> Vec<String> {
     lines.extend(field("last error", (!last_error.is_empty()).then_some(last_error.as_str())));
     lines.extend(field("publish id", Some(publish_id)));
     lines
+}
+
+fn publish(Publish { id, subject, routing_key, .. }: &Publish) -> Vec<String> {
+    let fields =
+        [("publish id", Some(id)), ("subject", subject.as_ref()), ("routing key", routing_key.as_ref())];
+    fields.into_iter().filter_map(|(name, value)| field(name, value.map(String::as_str))).collect()
 }
 
 fn history(sent_ms: u64, receives: u32) -> String {

@@ -30,7 +30,7 @@ export function openEraseByText(broker) {
     verb: "Count",
     view: () =>
       html`<p>
-          This finds every message that has a text, in queues, subscriptions, rewind histories and the trash.
+          This finds every message that has a text, in queues, subscriptions, archives, rewind histories and the trash.
           ${SEARCH_SCOPE} You see the counts before anything is erased.
         </p>
         ${field("Text", "text", { required: true, placeholder: "alice@example.com" })}

@@ -66,8 +66,8 @@ export function verbsFor({ broker, owner, kind }, messages) {
   const isHeld = ["queue", "backlog", "parked"].includes(kind);
   const suits = {
     Redrive: kind === "parked" || (kind === "queue" && (isDeadLetterQueue || messages.some(({ origin }) => origin))),
-    Undo: !isHeld,
-    Move: true,
+    Undo: !isHeld && kind !== "archive",
+    Move: kind !== "archive",
     "Make ready": isHeld && messages.some(({ state }) => state !== "ready"),
     Delete: isHeld,
     Erase: !isHeld && hasRole(broker, "admin") && broker.showsBodies,

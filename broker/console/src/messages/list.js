@@ -34,11 +34,12 @@ const MAX_SORTED_SEARCH = 10_000;
 /** @type {Partial<Record<Kind, string>>} */
 const WHEN_EMPTY = {
   queue: "Messages stay here until a consumer deletes them. Looking at them changes nothing.",
+  archive: "What is published from now on stays here until its retention ends.",
   backlog: "Copies wait here until they are delivered.",
   parked: "What cannot be delivered stays here for up to 14 days.",
 };
 
-/** The messages in one place of a queue or subscription, as a snapshot: rows never move while somebody reads them. */
+/** The messages in one place of a queue, topic or subscription, as a snapshot: rows never move while somebody reads them. */
 export class MessageList {
   #form = new FilterForm();
   #content = new MessageContent();

@@ -1,8 +1,8 @@
-// The places in which a queue or subscription has messages. The parameter `place` of the address chooses a kind of them.
+// The places in which a queue, topic or subscription has messages. The address's parameter `place` chooses a kind.
 
 /** @import { Query } from "../core/api.js" */
-/** @import { Place, Places, Queue, Subscription } from "../types.js" */
-/** @typedef {Queue | Subscription} Owner */
+/** @import { Place, Places, Queue, Subscription, Topic } from "../types.js" */
+/** @typedef {Queue | Subscription | Topic} Owner */
 /** @typedef {Place["kind"]} Kind */
 import { get, path } from "../core/api.js";
 import { number } from "../core/format.js";
@@ -12,6 +12,7 @@ import { html, nothing } from "../core/screen.js";
 /** @type {Record<Kind, string>} */
 export const KINDS = {
   topic: "Topic",
+  archive: "Archive",
   backlog: "Backlog",
   parked: "Parked",
   queue: "Queue",
@@ -28,12 +29,13 @@ export const KINDS = {
  * @returns {[Kind[], Kind[]]}
  */
 function kindsOf(owner) {
+  if ("counts" in owner) return [["queue"], ["history", "expired", "discarded", "trash"]];
   return "topic" in owner
     ? [
         ["parked", "backlog"],
         ["expired", "discarded", "trash"],
       ]
-    : [["queue"], ["history", "expired", "discarded", "trash"]];
+    : [["archive"], []];
 }
 
 /** @param {Owner} owner */
@@ -57,7 +59,8 @@ export function listPlaces(scope) {
 
 /** @param {Owner} owner */
 export function placesOf(owner) {
-  return listPlaces("topic" in owner ? { subscription: `${owner.topic}/${owner.name}` } : { queue: owner.name });
+  if ("counts" in owner) return listPlaces({ queue: owner.name });
+  return listPlaces("topic" in owner ? { subscription: `${owner.topic}/${owner.name}` } : { topic: owner.name });
 }
 
 /**

@@ -22,6 +22,7 @@ export async function* walk(places, operation, step, signal) {
     /** @type {Step["cursor"]} */
     let cursor;
     do {
+      /** @type {Stepped | undefined} */
       const stepped = await takeStep(path`places/${place.id}/${operation}`, { ...step, cursor }, signal);
       if (!stepped) return;
       yield { ...stepped, place };
@@ -31,12 +32,13 @@ export async function* walk(places, operation, step, signal) {
 }
 
 /**
+ * @template T
  * @param {string} resource
- * @param {Step} step
+ * @param {object} step
  * @param {AbortSignal} signal
- * @returns {Promise<Stepped | undefined>} Nothing if the signal is aborted.
+ * @returns {Promise<T | undefined>} Nothing if the signal is aborted.
  */
-async function takeStep(resource, step, signal) {
+export async function takeStep(resource, step, signal) {
   const deadlineMs = performance.now() + BUSY_PATIENCE_MS;
   while (!signal.aborted) {
     try {

@@ -45,6 +45,10 @@ function adviceWithButtons(problem, broker) {
       return "Each group waits for its first message.";
     case "subscription_failing":
       return "Fix its target.";
+    case "replay_failed":
+      return "Replay what the archive still has, or accept the gap with Stop replay.";
+    case "delivery_ended":
+      return "Catch up with Replay, or go on from now with Stop replay.";
     case "parked":
     case "dead_letters":
       return "See why they failed, then redrive them.";

@@ -86,7 +86,7 @@ export class SearchPage {
     );
     const searched = parts.reduce((sum, { results }) => sum + results.search.searched, 0);
     const total = parts.reduce((sum, { size }) => sum + size, 0);
-    const none = empty("No message found", "Deleted messages, and those that subscriptions hold, are not searched.");
+    const none = empty("No message found", "Deleted messages, archives and subscriptions are not searched.");
     const extent = isStopped
       ? `Stopped after ${number(searched)} of ${plural(total, "message")}`
       : `Searched ${plural(searched, "message")} in ${plural(parts.length, "queue")}`;

@@ -7,9 +7,12 @@ import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { Traffic } from "../core/traffic.js";
 import { openPublish } from "../messages/compose.js";
+import { MessageList } from "../messages/list.js";
 import { manifest } from "../queue/manifest.js";
 import { isUrl, openDeleteTopic, openSubscribe, subscriptionActions } from "../topic/actions.js";
+import { archiveView, mayListArchive } from "../topic/archive.js";
 import { filterView } from "../topic/filter.js";
+import { hasEnded, replayState } from "../topic/replay.js";
 import { openTester } from "../topic/tester.js";
 import { LatestEvents } from "../trace/events.js";
 import { TOPIC_RATES } from "../ui/chart.js";
@@ -19,11 +22,12 @@ import { table } from "../ui/table.js";
 import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
-/** One topic, with its traffic and the state of each subscription. */
+/** One topic, with its traffic, its archive and the state of each subscription. */
 export class TopicPage {
   /** @type {[TopicDetails, SubscriptionPage, Access, MarkedHistory] | undefined} */
   #data;
   #traffic = new Traffic();
+  #archived = new MessageList();
   #events;
 
   /** @param {string} name */
@@ -40,28 +44,24 @@ export class TopicPage {
       getCached(10, "access"),
       loadHistory({ topic: this.title }),
     ]);
-    const [{ traffic }, , , history] = this.#data;
-    const { atMs, backlog, oldestAgeMs, published, delivered } = traffic;
+    const [topic, , , history] = this.#data;
+    const { atMs, backlog, oldestAgeMs, published, delivered } = topic.traffic;
     this.#traffic.add({ atMs, backlog, ageMs: oldestAgeMs ?? 0 }, { sent: published, received: delivered }, history);
     if (showsTrace(broker)) await this.#events.load();
     else this.#events.invalidate();
+    if (showsArchive() && mayListArchive(broker, topic)) await this.#archived.load(broker, topic);
+    else this.#archived.invalidate();
   }
 
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
-    const [topic, { subscriptions, cursor }, access, history] = this.#data;
-    const shown = columns(broker, topic);
-    if (subscriptions.some((row) => mayPause(broker, row))) {
-      shown.push({
-        title: "Actions",
-        style: "tight unlabelled",
-        cell: (row) => when(mayPause(broker, row), () => subscriptionActions(broker, row)),
-      });
-    }
-    const list = subscriptions.length
-      ? html`<div class="dense">${table(subscriptions, ({ name }) => name, shown)}</div>`
-      : noSubscriptions(topic);
+    const [topic, page, access, history] = this.#data;
+    const content = () => {
+      if (showsTrace(broker)) return this.#events.view(broker, topic);
+      if (showsArchive()) return archiveView(broker, topic, this.#archived);
+      return [subscriptionsCard(broker, topic, page), grantsCard(topic, access)];
+    };
     const title = [
       topic.name,
       when(topic.fifo, () => badge("FIFO")),
@@ -70,10 +70,12 @@ export class TopicPage {
     return [
       pageHeader(title, topic.arn, this.#actions(broker, topic)),
       historyPanel(this.#traffic, history, broker.nowMs, TOPIC_RATES),
-      tabs("Topic", { "": "Subscriptions and grants", ...(hasRole(broker, "read") && { trace: "Trace" }) }),
-      showsTrace(broker)
-        ? this.#events.view(broker, topic)
-        : [card("Subscriptions", [list, pager(cursor)]), grantsCard(topic, access)],
+      tabs("Topic", {
+        "": "Subscriptions and grants",
+        archive: "Archive",
+        ...(hasRole(broker, "read") && { trace: "Trace" }),
+      }),
+      content(),
     ];
   }
 
@@ -98,6 +100,26 @@ export class TopicPage {
 /** @param {Broker} broker */
 function showsTrace(broker) {
   return route().params.tab === "trace" && hasRole(broker, "read");
+}
+
+function showsArchive() {
+  return route().params.tab === "archive";
+}
+
+/**
+ * @param {Broker} broker
+ * @param {Topic} topic
+ * @param {SubscriptionPage} page
+ */
+function subscriptionsCard(broker, topic, { subscriptions, cursor }) {
+  const shown = columns(broker, topic);
+  if (broker.allowsChanges && subscriptions.some((row) => topic.archive ?? row.replay ?? mayPause(broker, row))) {
+    shown.push({ title: "Actions", style: "tight unlabelled", cell: (row) => subscriptionActions(broker, topic, row) });
+  }
+  const list = subscriptions.length
+    ? html`<div class="dense">${table(subscriptions, ({ name }) => name, shown)}</div>`
+    : noSubscriptions(topic);
+  return card("Subscriptions", [list, pager(cursor)]);
 }
 
 /**
@@ -170,8 +192,10 @@ function state(subscription, topic, broker) {
     return [badge("Awaiting confirmation", failure ? "bad" : "warning"), html`<small>${status}</small>`];
   }
   const matchesNothing = !matched && filtered > 0;
+  const isEnded = hasEnded(subscription, nowMs);
   return [
-    when(!paused && !suspendedSinceMs && !failure && !matchesNothing, () => badge("Delivering", "good")),
+    when(!paused && !suspendedSinceMs && !failure && !matchesNothing && !isEnded, () => badge("Delivering", "good")),
+    when(isEnded, () => badge("Gets no new messages", "warning")),
     when(paused, () => badge("Paused", "warning")),
     when(subscription.pausedByBroker, () => html`<small>The broker pauses all pushes (--push-paused)</small>`),
     when(draining, () => badge("Draining", "warning")),
@@ -189,11 +213,12 @@ function state(subscription, topic, broker) {
       ),
     ]),
     when(missed, () => html`<small>Missed ${plural(missed, "message")}</small>`),
+    replayState(subscription, nowMs),
   ];
 }
 
 /** @param {Topic} topic */
-function noSubscriptions({ declaredBy }) {
+function noSubscriptions({ declaredBy, archive }) {
   const example = when(declaredBy, ({ name, namespace }) =>
     codeBlock(
       "subscription.yaml",
@@ -202,7 +227,7 @@ function noSubscriptions({ declaredBy }) {
   );
   return empty(
     "No subscriptions yet",
-    "Messages published now reach nobody. Subscribe a queue or an HTTP endpoint.",
+    `Messages published now reach ${archive ? "only the archive" : "nobody"}. Subscribe a queue or an HTTP endpoint.`,
     example,
   );
 }

@@ -1,7 +1,7 @@
-// Changes of the topics and subscriptions that no object declares.
+// Changes of topics and subscriptions. One that an object declares takes only a replay.
 
 /** @import { Broker, Subscription, Topic } from "../types.js" */
-import { change, mayManage, path, withQuery } from "../core/api.js";
+import { change, mayManage, mayPause, path, withQuery } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { topicHref } from "../core/route.js";
 import { html } from "../core/screen.js";
@@ -9,8 +9,9 @@ import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field, select } from "../ui/form.js";
 import { prospect } from "../ui/prospect.js";
 import { attempt } from "../ui/toast.js";
-import { button, when } from "../ui/widgets.js";
+import { button, notice, when } from "../ui/widgets.js";
 import { FilterFields } from "./filter.js";
+import { replayActions } from "./replay.js";
 
 const FORMATS = { Raw: "As published", Sns: "SNS envelope", Cmq: "CMQ notification" };
 
@@ -35,7 +36,7 @@ export function openCreateTopic() {
  * @param {Broker} broker
  * @param {Topic} topic
  */
-export function openDeleteTopic(broker, { name, subscriptions }) {
+export function openDeleteTopic(broker, { name, subscriptions, archived }) {
   openAction({
     title: `Delete ${name} on ${broker.name}`,
     verb: "Delete",
@@ -45,9 +46,12 @@ export function openDeleteTopic(broker, { name, subscriptions }) {
           This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their backlogs and
           parked messages. Subscribed queues still get what waits for them.
         </p>
-        ${prospect(broker, subscriptions > 0)} ${confirmationField(name)}`,
+        ${prospect(broker, subscriptions > 0)}
+        ${when(archived, ({ messages }) => notice("warning", `Its archive, with ${plural(messages, "message")}, is deleted for good.`))}
+        ${confirmationField(name)}`,
     async run(values) {
       checkConfirmation(name, values);
+      if (archived) await change("DELETE", withQuery(path`topics/${name}/archive`, { force: true }));
       await change("DELETE", withQuery(path`topics/${name}`, { force: subscriptions > 0 }));
       location.hash = "#/topics";
       return `Deleted ${name}.`;
@@ -89,14 +93,16 @@ export function isUrl(endpoint) {
 
 /**
  * @param {Broker} broker
+ * @param {Topic} parent
  * @param {Subscription} subscription
  */
-export function subscriptionActions(broker, subscription) {
+export function subscriptionActions(broker, parent, subscription) {
   const { topic, name, paused, pausedByBroker } = subscription;
   const verb = paused ? "Resume" : "Pause";
   const toggle = () => attempt(() => change("POST", path`topics/${topic}/subscriptions/${name}/${verb.toLowerCase()}`));
   return html`<div class="row-actions">
-    ${when(!pausedByBroker, () => button(verb, toggle, "link"))}
+    ${replayActions(broker, parent, subscription)}
+    ${when(mayPause(broker, subscription) && !pausedByBroker, () => button(verb, toggle, "link"))}
     ${when(mayManage(broker, subscription), () => button("Delete", () => openUnsubscribe(broker, subscription), "link danger"))}
   </div>`;
 }

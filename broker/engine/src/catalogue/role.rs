@@ -1,4 +1,4 @@
-//! What an entry of the catalogue is: a queue, or a topic or subscription with its hidden queue.
+//! What an entry of the catalogue is: a queue, a topic or subscription with its hidden queue, or the archive of a topic.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,6 +22,13 @@ pub enum Role {
         settings: Settings,
         /// How its deliveries go. A change of it makes no new revision.
         health: Health,
+    },
+    /// The archive of a topic. Nobody receives from its queue, and it belongs to whoever has the topic.
+    Archive {
+        /// The topic's entry.
+        topic: QueueId,
+        /// Publishes before this stamp may be missing, whatever the retention is now.
+        floor_ms: u64,
     },
 }
 
@@ -63,7 +70,7 @@ impl Role {
     /// Bytes that count against the limits of labels.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Self::Queue => 0,
+            Self::Queue | Self::Archive { .. } => 0,
             Self::Topic(settings) | Self::Subscription { settings, .. } => settings.0.len(),
         }
     }
@@ -71,6 +78,16 @@ impl Role {
     /// The topic of a subscription.
     pub fn topic(&self) -> Option<QueueId> {
         if let Self::Subscription { topic, .. } = self { Some(*topic) } else { None }
+    }
+
+    /// The topic of an archive.
+    pub fn archived_topic(&self) -> Option<QueueId> {
+        if let Self::Archive { topic, .. } = self { Some(*topic) } else { None }
+    }
+
+    /// The entry that it is deleted with: the topic of a subscription or an archive, or the subscription of parked copies.
+    pub fn parent(&self) -> Option<QueueId> {
+        self.topic().or(self.archived_topic())
     }
 
     /// A queue is the single byte 1, as in engine version 1. In a row, 0 stands for a removal.
@@ -81,6 +98,7 @@ impl Role {
             Self::Subscription { topic, settings, health } => {
                 health.encode(out.u8(3).int(u64::from(topic.0)).blob(settings.0.as_bytes()))
             }
+            Self::Archive { topic, floor_ms } => out.u8(4).int(u64::from(topic.0)).int(*floor_ms),
         }
     }
 
@@ -93,6 +111,7 @@ impl Role {
                 settings: Settings(from.text()?.into()),
                 health: Health::decode(from)?,
             },
+            4 => Self::Archive { topic: QueueId(from.int32()?), floor_ms: from.int()? },
             _ => return Err(from.error()),
         })
     }

@@ -57,7 +57,8 @@ impl Catalogue {
             name.push('_');
         }
         let entry = old.as_deref().cloned().unwrap_or_else(|| {
-            let attributes = QueueAttributes { closed: false, is_relay: false, ..attributes.clone() };
+            let attributes =
+                QueueAttributes { closed: false, is_relay: false, is_archive: false, ..attributes.clone() };
             QueueEntry::new(id, &name, attributes, shards, self.stamp_ms)
         });
         old.iter().for_each(|old| self.unlist(old));

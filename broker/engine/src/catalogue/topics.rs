@@ -1,5 +1,6 @@
-//! Topics and subscriptions. The catalogue keeps what must hold between entries: limits, and that every subscription has its topic.
+//! Topics and subscriptions. The catalogue keeps what must hold between entries: limits, and that every subscription and archive has its topic.
 
+mod archives;
 mod command;
 mod relays;
 
@@ -28,6 +29,8 @@ pub(super) struct TopicTable {
     subscriptions: BTreeSet<(QueueId, QueueId)>,
     /// The queue of parked copies of each subscription that has one.
     parked: BTreeMap<QueueId, QueueId>,
+    /// The archive of each topic that has one.
+    archives: BTreeMap<QueueId, QueueId>,
     has_fence: bool,
 }
 
@@ -41,11 +44,13 @@ impl TopicTable {
                 _ = self.parked.insert(topic, entry.id)
             }
             Role::Subscription { topic, .. } => _ = self.subscriptions.insert((topic, entry.id)),
+            Role::Archive { topic, .. } => _ = self.archives.insert(topic, entry.id),
         }
     }
 
     pub(super) fn remove(&mut self, entry: &QueueEntry) {
-        match entry.role.topic() {
+        match entry.role.parent() {
+            Some(topic) if entry.archives_for().is_some() => self.archives.remove(&topic).is_some(),
             Some(parent) if entry.parks_for().is_some() => self.parked.remove(&parent).is_some(),
             Some(topic) => self.subscriptions.remove(&(topic, entry.id)),
             None if entry.is_fence() => std::mem::take(&mut self.has_fence),
@@ -55,7 +60,8 @@ impl TopicTable {
 
     /// All hidden queues.
     pub(super) fn len(&self) -> usize {
-        self.topics.len() + self.subscriptions.len() + self.parked.len() + usize::from(self.has_fence)
+        let below_topics = self.subscriptions.len() + self.parked.len() + self.archives.len();
+        self.topics.len() + below_topics + usize::from(self.has_fence)
     }
 
     fn subscriptions_of(&self, topic: QueueId) -> impl Iterator<Item = QueueId> {
@@ -78,6 +84,7 @@ impl Catalogue {
             TopicCommand::Put(put) => self.put_hidden(put),
             TopicCommand::Delete { id, revision, cascades } => self.delete_hidden(*id, *revision, *cascades),
             TopicCommand::Report(id, report) => self.report(*id, report),
+            TopicCommand::RaiseArchiveFloor(id, floor_ms) => self.raise_archive_floor(*id, *floor_ms),
         }
     }
 
@@ -101,12 +108,13 @@ impl Catalogue {
         if after > before && (after > LABELS_BYTES_MAX || others + after > LABELS_ALL_BYTES_MAX) {
             return Err(CatalogueRefusal::LabelsTooLarge);
         }
+        self.check_archive(put, old.as_ref().map(|old| old.id))?;
         let attributes = self.hidden_attributes(put.topic, &put.attributes);
         let mut labels = put.labels.clone();
         let entry = match old {
             Some(old) => {
                 let has_new_scope = old.attributes.kind != attributes.kind;
-                if old.role == Role::Queue
+                if matches!(old.role, Role::Queue | Role::Archive { .. })
                     || old.role.topic() != put.topic
                     || has_new_scope && !old.may_become(attributes.kind)
                 {
@@ -121,7 +129,7 @@ impl Catalogue {
             None => {
                 if put.name.starts_with(PARKED_PREFIX) {
                     self.check_may_park(put.topic)?;
-                } else if &*put.name != FENCE_NAME {
+                } else if !put.is_fence() {
                     self.check_room(put.topic)?;
                 }
                 let id = QueueId(self.next_id);
@@ -137,8 +145,9 @@ impl Catalogue {
             }
             (Some(topic), _) => Role::Subscription { topic, settings, health: Health::default() },
         };
-
-        self.store(QueueEntry { role, labels, owner: put.owner.clone(), modified_ms: self.stamp_ms, ..entry })
+        let (id, owner) = (entry.id, put.owner.clone());
+        let stored = self.store(QueueEntry { role, labels, owner, modified_ms: self.stamp_ms, ..entry })?;
+        Ok(if self.put_archive(id, put)? { (Some(id), Some(self.reloaded())) } else { stored })
     }
 
     /// Whether there may be one more subscription of a topic; without one, one more topic.
@@ -174,6 +183,9 @@ impl Catalogue {
 
     fn delete_hidden(&mut self, id: QueueId, revision: u64, cascades: bool) -> Applied {
         let entry = self.find_hidden(id)?;
+        if entry.archives_for().is_some() {
+            return Err(CatalogueRefusal::Missing);
+        }
         if entry.revision != revision {
             return Err(CatalogueRefusal::Changed);
         }
@@ -182,7 +194,8 @@ impl Catalogue {
             return Err(TopicRefusal::HasSubscriptions.into());
         }
         let parked = subscriptions.iter().chain([&id]).filter_map(|id| self.topics.parked.get(id));
-        for dependent in Vec::from_iter(parked.chain(&subscriptions).copied()) {
+        let archive = self.topics.archives.get(&id);
+        for dependent in Vec::from_iter(parked.chain(&subscriptions).chain(archive).copied()) {
             self.discard(self.find_hidden(dependent)?)?;
         }
         self.discard(entry)
@@ -199,10 +212,12 @@ impl Catalogue {
         Ok((Some(id), Some(CatalogueEvent::Put(entry))))
     }
 
-    /// Forgets the subscriptions whose topic is lost. A repair then finds their outboxes on the shards, and recovers them as queues.
+    /// Forgets the subscriptions and archives whose topic is lost. A repair then finds their messages on the shards, and recovers them as queues.
     pub(super) fn forget_orphans(&mut self) {
-        let is_orphan = |entry: &&Arc<QueueEntry>| {
-            entry.role.topic().is_some() && !self.is_subscription(entry.parks_for().unwrap_or(entry.id))
+        let is_orphan = |entry: &&Arc<QueueEntry>| match entry.role {
+            Role::Queue | Role::Topic(_) => false,
+            Role::Subscription { .. } => !self.is_subscription(entry.parks_for().unwrap_or(entry.id)),
+            Role::Archive { topic, .. } => !self.topics.topics.contains(&topic),
         };
         for orphan in Vec::from_iter(self.queues.values().filter(is_orphan).cloned()) {
             self.unlist(&orphan);

@@ -169,7 +169,7 @@ impl Catalogue {
         }
         let role = match queue.role {
             Role::Queue => Role::Queue,
-            Role::Topic(_) => return,
+            Role::Topic(_) | Role::Archive { .. } => return,
             Role::Subscription { topic, .. } => {
                 Role::Subscription { topic, settings: Settings(Arc::default()), health: Health::default() }
             }

@@ -163,19 +163,22 @@ fn topic_commands() -> Cases<TopicCommand> {
     use TopicCommand as T;
     let put = |revision, topic, owner| {
         let (attributes, settings, labels) = (attributes(), Settings("settings".into()), labels());
-        T::Put(Box::new(TopicPut { name: name(), revision, topic, attributes, settings, labels, owner }))
+        TopicPut { name: name(), revision, topic, attributes, settings, labels, owner, archive_seconds: None }
     };
+    let archived = TopicPut { archive_seconds: Some(711), ..put(None, None, None) };
     let declarer = owner(Realm::Cluster, DeletionPolicy::DeleteIfEmpty);
     let report = |failure| {
         T::Report(QueueId(701), Health { observed_ms: 702, failure, dead_lettered: 703, dropped: 704 })
     };
     let failure = DeliveryFailure { since_ms: 705, cause: 6, error: "refused".into() };
     cases! {
-        "topic.put": T::Put(_) => put(None, None, None),
-        "topic.put-subscription": T::Put(_) => put(Some(707), Some(QueueId(708)), Some(declarer)),
+        "topic.put": T::Put(_) => T::Put(put(None, None, None).into()),
+        "topic.put-archived": T::Put(_) => T::Put(archived.into()),
+        "topic.put-subscription": T::Put(_) => T::Put(put(Some(707), Some(QueueId(708)), Some(declarer)).into()),
         "topic.delete": T::Delete { .. } => T::Delete { id: QueueId(709), revision: 710, cascades: true },
         "topic.report": T::Report(..) => report(None),
         "topic.report-failure": T::Report(..) => report(Some(failure)),
+        "topic.raise-archive-floor": T::RaiseArchiveFloor(..) => T::RaiseArchiveFloor(QueueId(712), 713),
     }
 }
 

@@ -187,6 +187,7 @@ fn settings() -> Cases<QueueAttributes> {
                 ..attributes()
             },
         ),
+        ("attributes.archive", QueueAttributes { is_archive: true, ..attributes() }),
         ("attributes.closed", QueueAttributes { closed: true, ..attributes() }),
     ]
 }

@@ -332,6 +332,9 @@ impl Queue {
         let is_retained = self.ages().expires_ms(slot.sent_ms) > context.stamp_ms;
         if is_retained && self.moves_by_age() {
             self.dead_letter(id, slot, DeadLetterReason::TimeToLive, context);
+        } else if self.attributes.is_archive {
+            self.free_body(&slot, context);
+            self.count_deleted(context);
         } else {
             self.put_in_trash(id, slot, RemovalCause::Expired, context);
             self.totals.expired += 1;

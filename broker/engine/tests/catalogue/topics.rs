@@ -10,14 +10,14 @@ use cmq_engine::version::EngineVersion;
 
 use super::*;
 
-fn of_version(number: u32) -> Catalogue {
+pub(super) fn of_version(number: u32) -> Catalogue {
     let mut catalogue = Catalogue::default();
     _ = catalogue.apply(&CatalogueCommand::Raise(EngineVersion { number, program: "test".into() }), 0);
     catalogue
 }
 
 /// Applies a command as a follower would: after its way through the log.
-fn apply(catalogue: &mut Catalogue, command: TopicCommand) -> CatalogueOutcome {
+pub(super) fn apply(catalogue: &mut Catalogue, command: TopicCommand) -> CatalogueOutcome {
     let (command, mut out) = (CatalogueCommand::Topic(command), Writer::default());
     command.encode(&mut out);
     assert_eq!(CatalogueCommand::decode(&mut Reader::new(&out.bytes, "a test")).as_ref(), Ok(&command));
@@ -33,6 +33,7 @@ fn put(name: &str, topic: Option<u32>, revision: Option<u64>, max_message_bytes:
         settings: Settings("secret".into()),
         labels: Labels::default(),
         owner: Some(Owner { object: object("owner"), deletion: DeletionPolicy::Delete }),
+        archive_seconds: None,
     }))
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use jiff::Timestamp;
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
@@ -197,7 +198,8 @@ impl Walk<'_> {
         let short_enough = schema["maxLength"].as_u64().is_none_or(|most| length <= most);
         let matches =
             schema["pattern"].as_str().and_then(|p| self.patterns.get(p)).is_none_or(|p| p.is_match(text));
-        if !(listed && long_enough && short_enough && matches) {
+        let has_format = schema["format"] != "date-time" || text.parse::<Timestamp>().is_ok();
+        if !(listed && long_enough && short_enough && matches && has_format) {
             self.refuse(path, format!("is {}", words::quoted(text)), words::allowed(schema));
         }
     }

@@ -101,6 +101,9 @@ pub(super) fn allowed(schema: &Value) -> String {
     match schema["type"].as_str() {
         Some("integer") => integer(schema),
         Some("boolean") => "true or false".into(),
+        Some("string") if schema["format"] == "date-time" => {
+            "a time with its zone, such as 2027-01-31T09:00:00Z or 2027-01-31T10:00:00+01:00".into()
+        }
         Some("string") => format!("text{}", form(schema)),
         Some("array") => match schema["maxItems"].as_u64() {
             Some(most) => format!("a list of at most {most} items"),

@@ -3,9 +3,10 @@
 use cmq_admin::DeduplicationScope;
 use cmq_admin::access::Grant;
 use cmq_admin::topics::{
-    DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, Retry, SubscriptionDeletion,
-    WhenBacklogFull,
+    Archive, DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, ReplaySpan, Retry,
+    SubscriptionDeletion, WhenBacklogFull,
 };
+use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -36,6 +37,7 @@ pub(crate) struct Topic {
     #[serde(default)]
     grants: Vec<Grant>,
     when_backlog_full: Option<WhenBacklogFull>,
+    archive: Option<Archive>,
     #[serde(default)]
     trace: bool,
     deletion_policy: SubscriptionDeletion,
@@ -59,6 +61,7 @@ pub(crate) struct Subscription {
     pub(super) paused: bool,
     pub(super) deletion_policy: SubscriptionDeletion,
     retry: Option<RetryName>,
+    replay: Option<Replay>,
     #[serde(default)]
     filter_tags: Vec<String>,
     #[serde(default)]
@@ -81,6 +84,12 @@ pub(super) struct Http {
 #[serde(rename_all = "camelCase")]
 pub(super) struct DeadLetter {
     pub(super) queue_ref: Reference,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+struct Replay {
+    from: Timestamp,
+    until: Option<Timestamp>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -149,6 +158,9 @@ impl Object<Topic> {
             when_backlog_full: spec.when_backlog_full,
             deletion_policy: spec.deletion_policy,
             trace: spec.trace,
+            archive: spec.archive,
+            // The plan asks for that consent.
+            may_shorten_archive: false,
         }
     }
 }
@@ -167,6 +179,15 @@ impl Subscription {
             _ if self.binding_keys.is_empty() => ("bindingKeys", MessageFilter::All),
             _ => ("bindingKeys", MessageFilter::BindingKeys(self.binding_keys.clone())),
         }
+    }
+
+    pub(super) fn replay(&self) -> Option<ReplaySpan> {
+        let unix_ms = |time: Timestamp| u64::try_from(time.as_millisecond()).unwrap_or_default();
+        self.replay.map(|Replay { from, until }| ReplaySpan {
+            from_ms: unix_ms(from),
+            until_ms: until.map(unix_ms),
+            ends_delivery: false,
+        })
     }
 
     pub(super) fn retry(&self) -> Option<Retry> {

@@ -61,6 +61,15 @@ fn wrong_references_and_filters_are_reported_at_their_field() {
 }
 
 #[test]
+fn the_times_of_a_replay_need_no_quotes() {
+    let replay = "replay: {from: 1970-01-01T01:00:02+01:00, until: 1970-01-01T00:00:03.25Z}";
+    let manifests = parse(&subscription(&format!("{TO_BILLING}, {replay}"))).unwrap();
+    let span = manifests.topic_objects().subscriptions[2].replay.unwrap();
+    assert_eq!((span.from_ms, span.until_ms, span.ends_delivery), (2_000, Some(3_250), false));
+    assert!(manifests.warnings().is_empty());
+}
+
+#[test]
 fn a_topic_of_another_team_need_not_be_in_the_files() {
     let manifests =
         parse(&subscription("topicRef: {name: rates, namespace: bank}, queueRef: {name: billing}")).unwrap();

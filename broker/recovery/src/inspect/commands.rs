@@ -72,6 +72,9 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
         CatalogueCommand::Topic(TopicCommand::Report(id, _)) => {
             json!({"command": "reportHealth", "queue": id.0})
         }
+        CatalogueCommand::Topic(TopicCommand::RaiseArchiveFloor(id, floor_ms)) => {
+            json!({"command": "raiseArchiveFloor", "queue": id.0, "floorMs": floor_ms})
+        }
         CatalogueCommand::IfOwned { command, .. } => of_catalogue(command),
         CatalogueCommand::Trash(_)
         | CatalogueCommand::KeepDeadCopies(_)

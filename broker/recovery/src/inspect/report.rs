@@ -42,6 +42,7 @@ pub(super) fn overview(volume: &Volume) -> Value {
         "topics": queues(volume, |entry| matches!(entry.role, Role::Topic(_)) && !entry.is_fence()),
         "subscriptions": queues(volume, |entry| entry.role.topic().is_some() && entry.parks_for().is_none()),
         "parked": queues(volume, |entry| entry.parks_for().is_some()),
+        "archives": queues(volume, |entry| entry.archives_for().is_some()),
     })
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 /// A heading, and the JSON pointer of its value in an item.
 type Column = (&'static str, &'static str);
 
-/// The columns of topics and subscriptions, which count the messages that wait for delivery.
+/// The columns of topics, subscriptions and archives, which count the messages in their hidden queues.
 const BACKLOG: &[Column] = &[
     ("NAME", "/name"),
     ("ID", "/id"),
@@ -32,6 +32,7 @@ const TABLES: &[(&str, &[Column])] = &[
     ),
     ("topics", BACKLOG),
     ("subscriptions", BACKLOG),
+    ("archives", BACKLOG),
     (
         "groups",
         &[

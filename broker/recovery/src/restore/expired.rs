@@ -29,5 +29,6 @@ fn describe(entry: &QueueEntry) -> String {
         Role::Queue => format!("queue {}", entry.name),
         Role::Topic(_) => format!("topic {}", own_name()),
         Role::Subscription { .. } => format!("subscription {}", own_name()),
+        Role::Archive { .. } => format!("the archive of topic {}", own_name()),
     }
 }

@@ -10,6 +10,7 @@
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
 use cmq_engine::command::Command;
+use cmq_engine::transfer::REPLAY_LABEL;
 use cmq_engine::version::CONSISTENT_BACKUPS_SINCE;
 
 use crate::requests::forwarder::CALL_WITHIN_MS;
@@ -81,6 +82,8 @@ impl Removals {
                 self.hold = Some(Hold { barrier: entry.id, until_ms: now_ms + HOLD_MS_MAX });
             }
             CatalogueEvent::Removed(entry) if entry.is_fence() => self.hold = None,
+            // A restored replay would skip the copies that its cursors have passed, and that the shards lack.
+            CatalogueEvent::Put(entry) if entry.labels.get(REPLAY_LABEL).is_some() => self.mark.0 += 1,
             _ => {}
         }
     }

@@ -193,12 +193,18 @@ pub enum TriageError {
     RedriveRunning,
 }
 
+impl From<BrowseError> for ServiceError {
+    fn from(error: BrowseError) -> Self {
+        match error {
+            BrowseError::Query(error) => error.into(),
+            BrowseError::NoHolder => Self::Busy("no broker that stores the messages answers"),
+            BrowseError::Store(error) => Self::internal(format!("cannot read messages: {error}")),
+        }
+    }
+}
+
 impl From<BrowseError> for TriageError {
     fn from(error: BrowseError) -> Self {
-        Self::Service(match error {
-            BrowseError::Query(error) => error.into(),
-            BrowseError::NoHolder => ServiceError::Busy("no broker that stores the messages answers"),
-            BrowseError::Store(error) => ServiceError::internal(format!("cannot read messages: {error}")),
-        })
+        Self::Service(error.into())
     }
 }

@@ -1,13 +1,14 @@
 //! The one list of what needs attention, for `cmq status`, the console and the alerts.
 //!
 //! It is computed from this broker's replicas, so it needs no quorum. A `Survey` reads all queues and subscriptions, and each caller
-//! gets the part that its scope may see. The rules and their sentences are in `rules` and `limits`. What no replica holds,
+//! gets the part that its scope may see. The rules and their sentences are in `rules`, `limits` and `replays`. What no replica holds,
 //! such as files and certificates, comes from `sources`.
 
 mod figures;
 mod limits;
 pub mod log;
 mod quotas;
+mod replays;
 pub mod rules;
 mod sources;
 mod survey;

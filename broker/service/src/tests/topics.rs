@@ -1,5 +1,6 @@
 //! Topics on whole nodes, by subject. Tests run on one thread, so a planted [`Fault`] reaches their dispatchers too.
 
+mod archiving;
 mod barrier;
 mod bounding;
 mod declaring;
@@ -9,6 +10,7 @@ mod outboxes;
 mod parking;
 mod publishing;
 mod redriving;
+mod replaying;
 mod sharing;
 
 use std::sync::Arc;

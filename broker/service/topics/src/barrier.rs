@@ -89,6 +89,7 @@ impl TopicCore {
             settings: Settings(Arc::default()),
             labels: Labels::default(),
             owner: None,
+            archive_seconds: None,
         }));
         for _ in 0..RAISE_ATTEMPTS {
             match self.change_barrier(put.clone()).await? {

@@ -253,8 +253,13 @@ impl Usage {
 
     pub(crate) fn backlog_percent(&self, allowance: &Allowance) -> u32 {
         let messages = stored(&self.backlog) + if self.is_strict() { stored(&self.parked) } else { 0 };
+        percent(messages, allowance.messages).max(self.backlog_bytes_percent(allowance))
+    }
+
+    /// How near its pool, or the quota of its namespace, is to stopping its intake.
+    pub(crate) fn backlog_bytes_percent(&self, allowance: &Allowance) -> u32 {
         let of_pool = if self.is_backlog_in_pool() { self.pool_percent(allowance) } else { 0 };
-        percent(messages, allowance.messages).max(of_pool).max(self.quota_percent)
+        of_pool.max(self.quota_percent)
     }
 
     pub(crate) fn parked_percent(&self, allowance: &Allowance) -> u32 {

@@ -211,6 +211,11 @@ impl Consumer {
 }
 
 impl Lease {
+    /// The same lease for a dispatcher that has dropped the messages, and only keeps others from them.
+    pub(crate) fn without_bodies(self) -> Self {
+        Self { shard: self.shard, deliveries: self.deliveries, _memory: None, _progress: None }
+    }
+
     /// Takes out the first `count` messages. The memory of all stays charged to the rest.
     pub(crate) fn split_front(&mut self, count: usize) -> Self {
         Self {

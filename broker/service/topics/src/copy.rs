@@ -17,6 +17,11 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use crate::envelope::Contents;
 use crate::{Format, Subscription};
 
+/// Sets the stream of a replay apart from that of the outbox on the same shard.
+const REPLAY_STREAM: u32 = 1 << u16::BITS;
+/// In an outbox, precedes the number of the order that a copy waits for.
+const WAITS_FOR: char = '#';
+
 /// What an endpoint gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PushMessage {
@@ -71,12 +76,22 @@ pub struct Source {
     pub(crate) is_sequenced: bool,
     /// Hash of the content that an operator gave the copy; 0 if it is not edited.
     edit: u64,
+    /// Its number in the stream of its subscription's replays, if it is a record of the archive.
+    pub(crate) replayed: Option<u64>,
 }
 
 impl Source {
     pub(crate) fn of(Received { shard, delivery, .. }: &Received) -> Self {
         let id = MessageId::of(*shard, delivery.body);
-        Self { queue: delivery.id.queue.queue, id, is_sequenced: delivery.id.lane == DEFAULT_LANE, edit: 0 }
+        Self {
+            is_sequenced: delivery.id.lane == DEFAULT_LANE,
+            ..Self::unordered(delivery.id.queue.queue, id)
+        }
+    }
+
+    /// A record of an archive. The outbox keeps the watermarks, because those of two subscriptions to one queue must differ.
+    pub(crate) fn replayed(subscription: QueueId, record: MessageId, number: u64) -> Self {
+        Self { is_sequenced: true, replayed: Some(number), ..Self::unordered(subscription, record) }
     }
 
     /// A source whose messages may come in any order, as those of a redrive do.
@@ -86,7 +101,7 @@ impl Source {
 
     /// An edit is no repetition of the original, or of another edit.
     pub fn edited(queue: QueueId, id: MessageId, edit: u64) -> Self {
-        Self { queue, id, is_sequenced: false, edit }
+        Self { queue, id, is_sequenced: false, edit, replayed: None }
     }
 
     pub(crate) fn id(self) -> MessageId {
@@ -99,7 +114,8 @@ impl Source {
 
     pub(crate) fn sequence(self) -> Option<Sequence> {
         let (shard, body) = self.id.place();
-        self.is_sequenced.then(|| Sequence::new(self.queue, shard.0.into(), body.packed()))
+        let (stream, number) = self.replayed.map_or((0, body.packed()), |number| (REPLAY_STREAM, number));
+        self.is_sequenced.then(|| Sequence::new(self.queue, stream | u32::from(shard.0), number))
     }
 
     pub(crate) fn hash(self, subscription: &Subscription) -> u128 {
@@ -118,6 +134,8 @@ pub struct MessageCopy {
     pub source: Option<Source>,
     /// Whether a fan-out of engine version 2 may have delivered it. It then keeps the hash of its source on its way through the outbox.
     pub is_in_doubt: bool,
+    /// The number of the order whose replay must be over before this live copy leaves the outbox of a FIFO topic.
+    pub waits_for: Option<u32>,
     /// Set if no queue could store its envelope, so that it is raw and must be parked: the error that tells the subscriber so.
     pub oversize: Option<&'static str>,
     /// The tries to deliver it, including the present one.
@@ -132,6 +150,7 @@ impl MessageCopy {
             head: MessageHead::default(),
             source: None,
             is_in_doubt: false,
+            waits_for: None,
             oversize: None,
             attempts: 1,
         }
@@ -174,14 +193,15 @@ impl MessageCopy {
     }
 
     /// All ten attributes stay free: the sender holds the kind, and the deduplication id the publish id. On a FIFO topic, the source that
-    /// is in doubt and the real deduplication id follow that, each after a space.
+    /// is in doubt or the order that it waits for, and then the real deduplication id, follow that, each after a space.
     pub fn for_outbox(&self, is_fifo: bool) -> Outgoing {
         let mut ids = self.message.id.to_string();
         if is_fifo {
             let in_doubt = self.source.filter(|_| self.is_in_doubt).map(|source| source.id.0.to_string());
+            let waits_for = self.waits_for.map(|order| format!("{WAITS_FOR}{order}"));
             ids.extend([
                 " ",
-                &in_doubt.unwrap_or_default(),
+                &waits_for.or(in_doubt).unwrap_or_default(),
                 " ",
                 self.head.deduplication_id.as_deref().unwrap_or_default(),
             ]);
@@ -201,15 +221,15 @@ impl MessageCopy {
         let (ids, kind) = (head.deduplication_id.take()?, MessageKind::of_label(&head.sender.take()?)?);
         let mut ids = ids.splitn(3, ' ');
         let id = PublishId::parse(ids.next()?)?;
-        let in_doubt = ids
-            .next()
-            .and_then(|id| id.parse().ok())
-            .map(|id| Source::unordered(source.queue, MessageId(id)));
+        let note = ids.next().unwrap_or_default();
+        let in_doubt = note.parse().ok().map(|id| Source::unordered(source.queue, MessageId(id)));
+        let waits_for = note.strip_prefix(WAITS_FOR).and_then(|order| order.parse().ok());
         head.deduplication_id = ids.next().filter(|id| !id.is_empty()).map(Into::into);
         let tags = std::mem::take(&mut head.tags);
         Some(Self {
             head,
             source: in_doubt.or(Some(source)),
+            waits_for,
             ..Self::new(PushMessage { id, kind, body, tags })
         })
     }

@@ -1,6 +1,7 @@
 //! Declared topics and subscriptions: an owner says what they are to be, many in one call.
 
 mod adopt;
+mod history;
 mod protections;
 mod spec;
 mod withdraw;
@@ -25,6 +26,7 @@ use crate::manage::{CONTENDED, Commit};
 use crate::{DeduplicationScope, Subscription, Topic, TopicError, Topics, validate};
 
 pub use adopt::declared_settings;
+pub use history::{archive_missing, new_replay};
 pub use protections::lost_protections;
 pub use spec::topic_settings;
 pub use spec::{check_declared_subscription, check_declared_topic};
@@ -59,7 +61,8 @@ impl Topics<'_> {
             each(&request.subscriptions, |item| item.object.clone(), |item| call.declare_subscription(item))
                 .await;
 
-        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.core.queues_of(topic)));
+        let mut queues =
+            Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.core.queues_of_row(topic)));
         queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
         let backlogs = self.core.backlogs(&queues).await?;
         let mut response = DeclareTopicsResponse {
@@ -99,6 +102,7 @@ impl<'a> Declaration<'a> {
                  fifo.deduplicationScope: MessageGroup",
             )?;
         }
+        old.as_deref().map_or(Ok(()), |old| history::check_keeps_archive(old, wanted))?;
         self.put_topic(wanted, old).await
     }
 
@@ -194,6 +198,7 @@ impl<'a> Declaration<'a> {
             Some(old) => SHORT_TOPIC_NAME.copy(&old.labels, &mut labels),
             None => SHORT_TOPIC_NAME.write(&mut labels, self.short_name(&topic, &owner.namespace)),
         }
+        labels = history::with_declared_replay(&labels, wanted, old.as_deref(), &topic)?;
         if wanted.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
             validate::require(
@@ -305,6 +310,7 @@ impl From<TopicError> for Problem {
     fn from(error: TopicError) -> Self {
         let code = match (&error, error.class()) {
             (_, Class::Internal) => ProblemCode::Internal,
+            (TopicError::Service(ServiceError::EngineWaits(_)), _) => ProblemCode::EngineWaits,
             (TopicError::Service(_), _) | (_, Class::Throttled | Class::Unavailable | Class::Unknown) => {
                 ProblemCode::Busy
             }

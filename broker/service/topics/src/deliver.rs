@@ -211,15 +211,16 @@ impl CopySender {
     }
 }
 
-/// Tells the engine where a copy comes from, and how to recognise a repetition: on a FIFO topic, and in a redrive. Two redrives can read
-/// the same copy before either deletes it, and the outbox then takes it once.
+/// Tells the engine where a copy comes from, and how to recognise a repetition: on a FIFO topic, in a replay, and in a redrive. Two
+/// redrives can read the same copy before either deletes it, and the outbox then takes it once.
 fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription, to: &QueueEntry) {
     let Some(source) = source else { return message.set_deduplication(None) };
-    let once = (subscription.is_fifo() || to.id == subscription.id).then_some(source);
+    let is_replayed = source.replayed.is_some();
+    let once = (subscription.is_fifo() || is_replayed || to.id == subscription.id).then_some(source);
     let deduplication =
         once.filter(|_| !Fault::CopyWithoutHash.is_active()).map(|source| source.hash(subscription));
-    let kind =
-        if Some(source.queue) == subscription.fifo_topic() { Transfer::FanOut } else { Transfer::Move };
+    let keeps_source = is_replayed || Some(source.queue) == subscription.fifo_topic();
+    let kind = if keeps_source { Transfer::FanOut } else { Transfer::Move };
     message.origin =
         match once.and_then(Source::sequence).filter(|_| !Fault::TransferWithoutWatermark.is_active()) {
             Some(sequence) => Origin::SequencedTransfer { kind, sequence },

@@ -1,9 +1,11 @@
 //! Dispatchers: the tasks that deliver what waits in outboxes and FIFO topics.
 //!
 //! Every broker runs one for each hidden queue, and they compete like any consumers. So nothing is assigned, and nothing fails over.
+//! Only replays, which take no lease, are left to the leader of the catalogue.
 
 mod fifo;
 mod forward;
+mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,6 +47,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
     tokio::select! {
         biased;
         () = supervisor.supervise(push) => {}
+        () = replay::supervise(&sender) => {}
         () = measure(core) => {}
         () = clean_up(&sender) => {}
         () = report(core) => {}
@@ -150,6 +153,8 @@ async fn clean_up_once(sender: &CopySender) {
     if !core.index.is_empty() && core.cluster.replica.leads_catalogue().await == Ok(true) {
         let _alone = core.cleaning.lock().await;
         _ = core.drop_excess_history().await;
+        core.note_admissions().await;
+        _ = core.trim_archives().await;
         sender.dead_letter_overflows().await;
         _ = core.finish_removals().await;
     }

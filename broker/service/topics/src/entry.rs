@@ -29,11 +29,11 @@ pub const BACKLOG_RETENTION: Duration = Duration::from_secs(14 * 86_400);
 pub const OUTBOX_IN_FLIGHT_MAX: u32 = 1_000;
 
 // No protocol allows a colon in the name of a queue.
-const TOPIC_PREFIX: &str = "topic:";
+pub(crate) const TOPIC_PREFIX: &str = "topic:";
 const SUBSCRIPTION_PREFIX: &str = "subscription:";
 
 /// One revision of a topic.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Topic {
     /// Number, never used again.
     pub id: QueueId,
@@ -51,6 +51,8 @@ pub struct Topic {
     pub modified_ms: u64,
     /// Its entry of the catalogue, which is also its hidden queue.
     pub entry: Arc<QueueEntry>,
+    /// The entry of its archive, which the index sets.
+    pub(crate) archive: Option<Arc<QueueEntry>>,
     pub(crate) activity: Arc<Activity>,
     /// When this broker learned of this revision.
     pub(crate) seen: Instant,
@@ -120,6 +122,7 @@ impl Topic {
             created_ms: entry.created_ms,
             modified_ms: entry.modified_ms,
             entry: entry.clone(),
+            archive: None,
             activity,
             seen: Instant::now(),
         })
@@ -220,6 +223,7 @@ impl Subscription {
             settings: Settings(Arc::default()),
             labels: Labels::default(),
             owner: None,
+            archive_seconds: None,
         }
     }
 
@@ -268,6 +272,7 @@ impl Draft<TopicSettings> {
                 ..hidden_queue()
             },
             settings: stored(&self.settings),
+            archive_seconds: self.settings.archive.map(|archive| archive.retention_seconds),
             labels: self.labels,
             owner: self.owner.map(owner),
         }
@@ -287,6 +292,7 @@ impl Draft<SubscriptionSettings> {
                 ..hidden_queue()
             },
             settings: stored(&StoredSubscription { uuid, settings: self.settings }),
+            archive_seconds: None,
             labels: self.labels,
             owner: self.owner.map(owner),
         }

@@ -37,6 +37,8 @@ pub struct Notification<'a> {
     pub timestamp_ms: u64,
     /// The message attributes, which the signature does not cover.
     pub attributes: &'a [Attribute],
+    /// Whether it comes from the topic's archive, which the signature does not cover either.
+    pub is_replayed: bool,
 }
 
 impl Notification<'_> {
@@ -85,6 +87,8 @@ impl Notification<'_> {
             unsubscribe_url: String,
             #[serde(skip_serializing_if = "BTreeMap::is_empty")]
             message_attributes: BTreeMap<&'a str, TypedValue<'a>>,
+            #[serde(skip_serializing_if = "std::ops::Not::not")]
+            replayed: bool,
         }
         let token = token.map(|token| format!("&Token={token}")).unwrap_or_default();
         layout::json(&Document {
@@ -100,6 +104,7 @@ impl Notification<'_> {
                 "{base_url}/?Action=Unsubscribe{token}&SubscriptionArn={subscription_arn}"
             ),
             message_attributes: self.attributes.iter().map(typed_value).collect(),
+            replayed: self.is_replayed,
         })
     }
 }
@@ -257,7 +262,7 @@ impl CmqNotification<'_> {
 }
 
 /// RFC 3339 with exactly three decimals, the only form that the SDK for .NET reads.
-fn timestamp(unix_ms: u64) -> String {
+pub fn timestamp(unix_ms: u64) -> String {
     OffsetDateTime::from_unix_timestamp_nanos(i128::from(unix_ms) * 1_000_000)
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)
         .format(format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z"))

@@ -24,6 +24,9 @@ pub enum TopicError {
     /// The topic still has subscriptions.
     #[error("topic {0} has subscriptions; unsubscribe them first")]
     TopicInUse(String),
+    /// The topic has an archive, which would be deleted with it for good.
+    #[error("topic {0} has an archive, which cannot be brought back; remove the archive first")]
+    HasArchive(String),
     /// The topic has no such subscription.
     #[error("the subscription does not exist")]
     SubscriptionMissing,
@@ -37,7 +40,7 @@ pub enum TopicError {
         mib = FAN_OUT_BYTES_MAX >> 20
     )]
     TooManySubscriptions,
-    /// One more topic would not fit into the memory of the smallest member.
+    /// One more topic or archive would not fit into the memory of the smallest member.
     #[error(transparent)]
     NoMemoryForTopic(Shortfall),
     /// The same for a subscription.
@@ -111,7 +114,9 @@ impl TopicError {
             Self::OnlyDeclared | Self::NoCreation | Self::SettingsShareUsed | Self::Forbidden(_) => {
                 Class::Denied
             }
-            Self::TopicInUse(_) | Self::Declared(_) | Self::Immutable(_) => Class::Conflict,
+            Self::TopicInUse(_) | Self::HasArchive(_) | Self::Declared(_) | Self::Immutable(_) => {
+                Class::Conflict
+            }
             Self::TooManyTopics
             | Self::TooManySubscriptions
             | Self::NoMemoryForTopic(_)

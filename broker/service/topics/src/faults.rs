@@ -26,6 +26,20 @@ pub enum Fault {
     HistorySuspends,
     /// A declared subscription of the topic's own team is suspended like any other.
     DeclaredSuspended,
+    /// A standard publish is acknowledged although its record is not stored.
+    ArchiveAcknowledgedLate,
+    /// The live copies of a FIFO topic do not wait for a replay.
+    LiveOvertakesReplay,
+    /// A replay does not wait for the messages that a FIFO topic has yet to fan out.
+    ReplayEndsEarly,
+    /// A FIFO message that was matched before the order of a replay, and stored after it, is not matched again.
+    SeamLeavesGap,
+    /// A replay delivers what the subscription's filter leaves out.
+    ReplayIgnoresFilter,
+    /// A replay skips what the archive has dropped before its cursor, and completes.
+    OvertakenCompletes,
+    /// The watermark of a replay lacks the number of its order, so a second replay stores nothing.
+    ReplayKeepsWatermark,
 }
 
 #[cfg(any(test, feature = "test-support"))]

@@ -18,7 +18,7 @@ use cmq_engine::head::{BESIDE_BYTES_MAX, MessageHead};
 use cmq_queues::send;
 use cmq_replication::Received;
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use tokio::sync::watch;
 
 use crate::consumer::{Consumer, Lease, TRANSFER_MESSAGES_MAX};
@@ -42,10 +42,14 @@ impl TopicCore {
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
         let uuids = self.cluster.uuids()?;
         let mut by_home: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
-        for (at, Routed { original, subscriptions }) in messages.iter().enumerate() {
-            let body = record::encode(&original.message, subscriptions);
+        for (at, Routed { original, subscriptions, revision }) in messages.iter().enumerate() {
+            let encode = |subscriptions: &[QueueId]| match topic.archive_queue() {
+                Some(_) => record::encode_whole(&original.message, subscriptions, *revision),
+                None => record::encode(&original.message, subscriptions),
+            };
+            let body = encode(subscriptions);
             let is_too_large = |record: &[u8]| record.len() > RECORD_BYTES_MAX as usize;
-            if is_too_large(&body) && is_too_large(&record::encode(&original.message, &[])) {
+            if is_too_large(&body) && is_too_large(&encode(&[])) {
                 return Err(TopicError::MessageTooLarge { size: body.len(), limit: RECORD_BYTES_MAX });
             }
             // The sender holds the region, for which the format of a record has no place.
@@ -86,8 +90,9 @@ pub struct FifoTopic(Consumer);
 pub struct FifoGroup {
     lease: Lease,
     messages: Vec<Routed>,
-    /// The subscriptions that lack some of them, each with how many of the messages it is through with.
-    waiting: Vec<(QueueId, usize)>,
+    /// The subscriptions that lack some of them, each with how many of the messages it is through with. None: before the first try.
+    waiting: Option<Vec<(QueueId, usize)>>,
+    is_archived: bool,
     /// Whether a fan-out of engine version 2 may have delivered some of them.
     is_in_doubt: bool,
     sends_at_once: usize,
@@ -119,7 +124,7 @@ impl FifoTopic {
         let uuids = self.0.core().cluster.uuids().ok()?;
         let mut messages = Vec::new();
         for received @ Received { delivery, head, body, .. } in group {
-            let (message, subscriptions) = record::decode(head, body)
+            let (message, subscriptions, revision) = record::decode(head, body)
                 .inspect_err(|error| tracing::error!(%error, "a message group of a FIFO topic is held up"))
                 .ok()?;
             let source = Source::of(received);
@@ -131,30 +136,44 @@ impl FifoTopic {
                 delivery.sent_ms,
                 Some(source),
             );
-            messages.push(Routed { original, subscriptions });
+            messages.push(Routed { original, subscriptions, revision });
         }
-        let matched =
-            BTreeSet::from_iter(messages.iter().flat_map(|routed| routed.subscriptions.iter().copied()));
-        let waiting = matched.into_iter().map(|subscription| (subscription, 0)).collect();
         let is_in_doubt =
             group.iter().any(|one| !Source::of(one).is_sequenced && one.delivery.receive_count > 1);
-        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting, is_in_doubt, sends_at_once: 1 })
+        let lease = self.0.lease(group)?;
+        Some(FifoGroup { lease, messages, waiting: None, is_archived: false, is_in_doubt, sends_at_once: 1 })
     }
 
-    /// Sends the group's messages to the subscriptions that lack them. Returns whether all have them now.
+    /// Sends the group's messages to the archive and the subscriptions that lack them. Returns whether all have them now.
     pub async fn fan_out(&self, group: &mut FifoGroup) -> bool {
+        let core = self.0.core();
         // A subscription or queue that this broker has not heard of yet would pass for a deleted one.
-        if self.0.core().cluster.refresh().await.is_err() {
+        if core.cluster.refresh().await.is_err() {
             return false;
         }
-        let (messages, is_in_doubt) = (&group.messages[..], group.is_in_doubt);
+        let Some(topic) = core.index.topic_by_id(self.0.queue()) else { return true };
+        if group.waiting.is_none()
+            && topic.archive_queue().is_some()
+            && core.match_behind_seams(&topic, &mut group.messages).await.is_err()
+        {
+            return false;
+        }
+        let (messages, is_in_doubt, is_archived) =
+            (&group.messages[..], group.is_in_doubt, group.is_archived);
         let resume = |(subscription, done): (QueueId, usize)| async move {
             (subscription, done + self.deliver(subscription, &messages[done..], is_in_doubt).await)
         };
-        let sends = paced(group.waiting.clone(), group.sends_at_once, resume);
-        group.waiting = self.0.renewing(&group.lease, sends.collect()).await;
-        group.waiting.retain(|(_, done)| *done < messages.len());
-        group.waiting.is_empty()
+        let waiting = group.waiting.clone().unwrap_or_else(|| {
+            let named = messages.iter().flat_map(|routed| routed.subscriptions.iter().copied());
+            BTreeSet::from_iter(named).into_iter().map(|subscription| (subscription, 0)).collect()
+        });
+        let sends = paced(waiting, group.sends_at_once, resume).collect::<Vec<_>>();
+        let archive = async { is_archived || core.archive(&topic, messages).await.is_ok() };
+        let (mut waiting, is_archived) = self.0.renewing(&group.lease, join(sends, archive)).await;
+        waiting.retain(|(_, done)| *done < messages.len());
+        let is_done = waiting.is_empty() && is_archived;
+        (group.waiting, group.is_archived) = (Some(waiting), is_archived);
+        is_done
     }
 
     /// Delivers in order, and returns how many of the messages the subscription is through with.
@@ -164,6 +183,7 @@ impl FifoTopic {
         let Some(topic) = core.index.topic_of(&subscription) else { return messages.len() };
         let copy = |routed: &Routed| MessageCopy {
             is_in_doubt,
+            waits_for: subscription.order_ahead_of(routed),
             ..routed.original.copy_for(&topic, &subscription, core)
         };
         let copies = Vec::from_iter(messages.iter().filter(|routed| routed.is_for(&subscription)).map(copy));

@@ -7,14 +7,14 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 use cmq_metrics::delivery::DeliveryFigures;
 use cmq_metrics::owners::Owners;
-use cmq_metrics::topics::{SubscriptionFigures, TopicsFigures};
+use cmq_metrics::topics::{ArchiveFigures, SubscriptionFigures, TopicsFigures};
 
 use crate::TopicCore;
 use crate::backlogs::Backlogs;
 
 impl TopicCore {
-    /// `counts` are those of the hidden queues on all shards. At most `shown_max` topics and as many subscriptions get series of their
-    /// own. Replicated state decides which, so all brokers show the same ones.
+    /// `counts` are those of the hidden queues on all shards. At most `shown_max` topics, archives and subscriptions each get series
+    /// of their own. Replicated state decides which, so all brokers show the same ones.
     pub fn topic_figures(
         &self,
         counts: HashMap<QueueId, Counts>,
@@ -47,6 +47,12 @@ impl TopicCore {
             .iter()
             .take(shown_max)
             .map(|topic| (topic.name.clone(), topic.activity.totals().published));
+        let (now_ms, _) = self.cluster.clock();
+        let archives = topics.iter().filter_map(|topic| {
+            let counts = backlogs.of(Some(topic.archive_queue()?.id));
+            let age_ms = counts.oldest_ms.map_or(0, |sent_ms| now_ms.saturating_sub(sent_ms));
+            Some(ArchiveFigures { topic: topic.name.clone(), bytes: counts.bytes, age_ms })
+        });
         let figures = TopicsFigures {
             topics: topics.len(),
             subscriptions: ranked.len(),
@@ -59,6 +65,7 @@ impl TopicCore {
                 .sum(),
             totals: self.index.totals().read(),
             published: published.collect(),
+            archives: archives.take(shown_max).collect(),
             shown: shown.collect(),
         };
         (figures, DeliveryFigures::new(ranked.into_iter().map(|(status, _)| status).collect(), shown_max))

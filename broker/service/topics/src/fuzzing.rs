@@ -10,7 +10,7 @@ use crate::confirm::Tokens;
 use crate::copy::{MessageCopy, Source};
 use crate::envelope::Contents;
 use crate::fifo::record;
-use crate::{MessageKind, Publication, PushMessage, matches};
+use crate::{Archived, MessageKind, Publication, PushMessage, matches};
 
 pub const TARGETS: &[Target] = &[
     Target { name: "fifo_record", run: fifo_record, seeds: fifo_records },
@@ -23,10 +23,21 @@ const KEY: [u8; 32] = [7; 32];
 const SUBSCRIPTION: QueueId = QueueId(5);
 
 fn fifo_record(input: &[u8]) {
-    let head = MessageHead::default().encode();
-    let Ok((message, subscriptions)) = record::decode(&head, &Bytes::copy_from_slice(input)) else { return };
+    let (head, input) = (MessageHead::default().encode(), Bytes::copy_from_slice(input));
+    _ = Archived::read(&head, &input);
+    let Ok((message, subscriptions, revision)) = record::decode(&head, &input) else { return };
+    let whole = record::encode_whole(&message, &subscriptions, revision);
+    let (read, ..) = record::decode(&head, &whole).expect("it was just written");
+    assert_eq!(record::encode_whole(&read, &subscriptions, revision), whole);
     let written = record::encode(&message, &subscriptions);
-    assert_eq!(record::decode(&head, &written), Ok((message, subscriptions)));
+    let body = message.queue_body.unwrap_or(message.body);
+    let kept = Publication {
+        body,
+        subject: message.subject,
+        attributes: message.attributes,
+        ..Publication::default()
+    };
+    assert_eq!(record::decode(&head, &written), Ok((kept, subscriptions, 0)));
 }
 
 fn fifo_records() -> Vec<Vec<u8>> {
@@ -38,7 +49,10 @@ fn fifo_records() -> Vec<Vec<u8>> {
         attributes: vec![attribute],
         ..Publication::default()
     };
-    vec![record::encode(&message, &[SUBSCRIPTION]).to_vec()]
+    vec![
+        record::encode(&message, &[SUBSCRIPTION]).to_vec(),
+        record::encode_whole(&message, &[SUBSCRIPTION], 9).to_vec(),
+    ]
 }
 
 fn outbox_copy(input: &[u8]) {

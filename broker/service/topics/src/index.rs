@@ -30,6 +30,8 @@ struct Tables {
     topics: HashMap<QueueId, Arc<Topic>>,
     subscriptions: BTreeMap<QueueId, Arc<Subscription>>,
     parked_queues: HashSet<QueueId>,
+    /// The topic of each archive.
+    archives: HashMap<QueueId, QueueId>,
     barrier: Option<Arc<QueueEntry>>,
     topic_ids: BTreeMap<String, QueueId>,
     /// By the topic's id and their name.
@@ -49,9 +51,10 @@ impl Index {
             CatalogueEvent::Removed(entry) if entry.role != Role::Queue => self.remove(&mut tables, entry.id),
             CatalogueEvent::Reloaded(mut entries) => {
                 let hidden = entries.extract_if(.., |entry| entry.role != Role::Queue);
-                // In the order of ids, so that a subscription comes before its parked copies.
+                // In the order of ids, so that a subscription comes before its parked copies, and a topic before its archive.
                 let hidden: BTreeMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
-                let known = tables.topics.keys().chain(tables.subscriptions.keys()).copied();
+                let known = tables.topics.keys().chain(tables.subscriptions.keys());
+                let known = known.chain(tables.archives.keys()).copied();
                 let known = known.chain(tables.barrier.as_ref().map(|barrier| barrier.id));
                 for gone in Vec::from_iter(known.filter(|id| !hidden.contains_key(id))) {
                     self.remove(&mut tables, gone);
@@ -76,6 +79,9 @@ impl Index {
         if let Some(id) = entry.parks_for() {
             return tables.insert_parked(id, entry);
         }
+        if let Some(topic) = entry.archives_for() {
+            return tables.set_archive(topic, Some(entry));
+        }
         let topic = tables.topics.get(&entry.id).map(|old| (&old.entry, &old.activity));
         let old =
             topic.or_else(|| tables.subscriptions.get(&entry.id).map(|old| (&old.entry, &old.activity)));
@@ -98,7 +104,12 @@ impl Index {
     fn remove(&self, tables: &mut Tables, id: QueueId) {
         tables.disown(id);
         tables.barrier.take_if(|barrier| barrier.id == id);
-        if let Some(topic) = tables.topics.remove(&id) {
+        if let Some(topic) = tables.archives.get(&id).copied() {
+            tables.set_archive(topic, None);
+        } else if let Some(topic) = tables.topics.remove(&id) {
+            if let Some(archive) = &topic.archive {
+                tables.archives.remove(&archive.id);
+            }
             tables.topic_ids.remove(&topic.name);
             for subscription in tables.by_topic.remove(&id).unwrap_or_default().values() {
                 tables.disown(subscription.id);
@@ -128,12 +139,13 @@ impl Index {
         &self.totals
     }
 
-    /// Each hidden queue, with the namespace that is charged for it. A topic pays for the subscriptions that have none. What the
-    /// pool bounds is charged to nobody.
+    /// Each hidden queue, with the namespace that is charged for it. A topic pays for its archive, and for the subscriptions that
+    /// have none. What the pool bounds is charged to nobody.
     pub async fn for_each_charged_queue(&self, mut charge: impl FnMut(QueueId, Option<&str>)) {
         for topic in self.topics() {
             consume_budget().await;
-            charge(topic.id, topic.namespace());
+            let own = [&topic.entry].into_iter().chain(topic.archive_queue());
+            own.for_each(|queue| charge(queue.id, topic.namespace()));
             for subscription in self.subscriptions_of(&topic) {
                 consume_budget().await;
                 let (usage, allowance) = subscription.activity.measurement();
@@ -241,6 +253,7 @@ impl Index {
             || tables.barrier.as_ref().is_some_and(|barrier| barrier.id == id)
             || tables.subscriptions.contains_key(&id)
             || tables.parked_queues.contains(&id)
+            || tables.archives.contains_key(&id)
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Tables> {
@@ -249,6 +262,15 @@ impl Index {
 }
 
 impl Tables {
+    /// Whoever holds the topic keeps the archive that it had.
+    fn set_archive(&mut self, topic: QueueId, archive: Option<&Arc<QueueEntry>>) {
+        let Some(topic) = self.topics.get_mut(&topic).map(Arc::make_mut) else { return };
+        if let Some(old) = std::mem::replace(&mut topic.archive, archive.cloned()) {
+            self.archives.remove(&old.id);
+        }
+        self.archives.extend(archive.map(|archive| (archive.id, topic.id)));
+    }
+
     fn insert_parked(&mut self, subscription: QueueId, entry: &Arc<QueueEntry>) {
         if let (Some(subscription), Role::Subscription { health, .. }) =
             (self.subscriptions.get(&subscription), &entry.role)
@@ -280,9 +302,10 @@ impl Tables {
     /// None: the entry cannot be read.
     fn insert(&mut self, entry: &Arc<QueueEntry>, activity: Arc<Activity>) -> Option<()> {
         match &entry.role {
-            Role::Queue => {}
+            Role::Queue | Role::Archive { .. } => {}
             Role::Topic(settings) => {
-                let topic = Topic::read(entry, settings, activity)?;
+                let archive = self.topics.get(&entry.id).and_then(|old| old.archive.clone());
+                let topic = Topic { archive, ..Topic::read(entry, settings, activity)? };
                 self.topic_ids.insert(topic.name.clone(), topic.id);
                 self.topic_owners.extend(topic.owner.clone().map(|owner| (owner, topic.id)));
                 self.topics.insert(topic.id, Arc::new(topic));

@@ -9,9 +9,12 @@ mod tests;
 
 use std::marker::PhantomData;
 
-use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use cmq_admin::topics::{ReplaySpan, SubscriptionDeletion, WhenBacklogFull};
 use cmq_cluster::grants::SUBSCRIBER_KEY;
 use cmq_engine::catalogue::Labels;
+use cmq_engine::transfer::REPLAY_LABEL;
+
+use crate::replay::Order;
 
 pub(crate) use queues::{PerQueue, QueueOwner};
 
@@ -28,7 +31,8 @@ pub(crate) const WHEN_BACKLOG_FULL: Key<Option<WhenBacklogFull>> = Key::new("eng
 /// Of a topic: the SNS attribute, as a client set it. Since 2.
 pub(crate) const SIGNATURE_VERSION: Key<Text> = Key::new("attribute:SignatureVersion");
 /// Of a topic: SNS attributes that only spell one of its settings, as a client set them. Since 2.
-pub(crate) const SPELLINGS: [Key<Text>; 3] = [
+pub(crate) const SPELLINGS: [Key<Text>; 4] = [
+    Key::new("attribute:ArchivePolicy"),
     Key::new("attribute:DeliveryPolicy"),
     Key::new("attribute:FifoThroughputScope"),
     Key::new("attribute:MaximumMessageSize"),
@@ -36,6 +40,9 @@ pub(crate) const SPELLINGS: [Key<Text>; 3] = [
 
 /// Of a subscription: empty, or `resubscribed`. Since 3.
 pub(crate) const ACTIVATION: Key<Activation> = Key::new("engine:deactivated");
+/// Of a subscription whose topic has an archive: Unix milliseconds at which it was admitted again or passed to another team, or
+/// `u64::MAX` while it is revoked. Since 6.
+pub(crate) const ADMITTED: Key<Option<u64>> = Key::new("engine:admitted");
 /// Of a declared subscription: a client made it. Since 3.
 pub(crate) const ADOPTED: Key<bool> = Key::new("engine:adopted");
 /// Of a subscription: a line `QUEUE NAMESPACE` for each queue on which an identity had `send`. Its copies go to no undeclared queue
@@ -46,10 +53,17 @@ pub(crate) const BY_ADMIN_API: Key<bool> = Key::new("engine:by-admin-api");
 /// Of a declared subscription: it stays within its realm, because `apply` can claim any namespace. Since 3: an older one keeps its
 /// reach until its target changes.
 pub(crate) const CONFINED: Key<bool> = Key::new("engine:confined");
+/// Of a declared subscription: JSON of the span of the replay that was declared last. It outlasts other orders, and a declaration without
+/// a span. Since 6.
+pub(crate) const DECLARED_REPLAY: Key<Option<ReplaySpan>> = Key::new("engine:declared-replay");
 /// Of a subscription: see [`ENDPOINT_USER`].
 pub(crate) const MASKED_USER: Key<Text> = Key::new(ENDPOINT_USER);
 /// Of a client's subscription: a line `QUEUE OWNER` for each of its queues that has existed. See [`QueueOwner`]. Since 3.
 pub(crate) const QUEUE_OWNERS: Key<Option<PerQueue<QueueOwner>>> = Key::new("engine:queue-owners");
+/// Of a subscription: JSON of its latest order of a replay. Since 6.
+pub(crate) const REPLAY: Key<Option<Order>> = Key::new(REPLAY_LABEL);
+/// Only in a draft: JSON of the span of a replay that is ordered with it.
+pub(crate) const REPLAY_WANTED: Key<Option<ReplaySpan>> = Key::new("engine:replay-wanted");
 /// Of a subscription: the name of its topic without the namespace, if its subscriber leaves that out. Since 3.
 pub(crate) const SHORT_TOPIC_NAME: Key<Text> = Key::new("engine:short-topic-name");
 /// Of a subscription: `NAMESPACE/NAME` of the identity that made it. Since 3; since 5 also `NAMESPACE` of a key.
@@ -106,6 +120,7 @@ pub(crate) struct SubscriptionState {
     pub(crate) subscriber: Text,
     pub(crate) authorized_queues: Option<PerQueue<Box<str>>>,
     pub(crate) queue_owners: PerQueue<QueueOwner>,
+    pub(crate) replay: Option<Order>,
 }
 
 impl SubscriptionState {
@@ -121,6 +136,7 @@ impl SubscriptionState {
             subscriber: SUBSCRIBER.read(labels),
             authorized_queues: AUTHORIZED_QUEUES.read(labels),
             queue_owners: QUEUE_OWNERS.read(labels).unwrap_or_default(),
+            replay: REPLAY.read(labels),
         }
     }
 
@@ -191,5 +207,15 @@ impl Value for Option<WhenBacklogFull> {
 
     fn encode(self) -> Text {
         Some(if self? == WhenBacklogFull::Suspend { "Suspend" } else { "Refuse" }.into())
+    }
+}
+
+impl Value for Option<ReplaySpan> {
+    fn decode(text: Option<&str>) -> Self {
+        serde_json::from_str(text?).ok()
+    }
+
+    fn encode(self) -> Option<Box<str>> {
+        Some(serde_json::json!(self?).to_string().into())
     }
 }

@@ -17,6 +17,7 @@
 //!   engine's ledgers count each of these.
 //! * **A FIFO topic** orders and deduplicates in its own queue. From there a message goes to each ordered outbox, and then to the target. Both
 //!   steps are [transfers](cmq_engine::transfer) with a watermark, so a repetition adds nothing, however late it comes.
+//! * **An archive** is one more hidden queue of a topic, which gets a record of each publish (`archive.rs`).
 //! * **Dispatchers** are consumers. Every broker keeps a long poll on each hidden queue, so nothing is assigned, and the messages of a broker that dies come
 //!   back when their leases end. A retry is a longer lease.
 //! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
@@ -29,6 +30,7 @@ pub mod address;
 mod agreement;
 mod alias;
 mod annotate;
+mod archive;
 mod backlogs;
 mod barrier;
 pub mod bounds;
@@ -74,6 +76,7 @@ mod publish;
 mod quota_usage;
 mod regrant;
 pub mod removal;
+mod replay;
 mod report;
 mod rewind_history;
 mod rights;
@@ -101,11 +104,12 @@ pub use throughput::Flow;
 
 pub use activity::GiveUpReason;
 pub use address::admin_api_labels;
+pub use archive::Archived;
 pub use bounds::RETRYING_MAX;
 pub use cmq_admin::DeduplicationScope;
 pub use cmq_admin::topics::{
-    BackoffFunction, FailureCause, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret,
-    Target,
+    Archive, ArchiveStatus, BackoffFunction, FailureCause, FilterType, Format, HttpTarget, MessageFilter,
+    ReplaySpan, ReplayState, ReplayStatus, Retry, RetryPhases, Secret, Target,
 };
 pub use confirm::CONFIRM_WITHIN;
 pub use consumer::LEASE;
@@ -128,6 +132,7 @@ pub use policy::with_backlog_policy;
 pub(crate) use progress::{Dispatchers, Progress};
 pub use publication::{Publication, Published};
 pub use publish::Publisher;
+pub use replay::{ReplayCount, with_replay};
 pub use settings::{DeliveryPolicy, Dialect, Origin, SubscriptionSettings, TopicSettings};
 pub use setup::Endpoints;
 pub use subscribe::{Subscribed, SubscriptionKey};

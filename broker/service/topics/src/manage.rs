@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use cmq_admin::access::Right;
 use cmq_cluster::grants::subscriber_namespace;
+use cmq_cluster::replica::Creation;
 use cmq_cluster::trail::Object;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::{failure, run_to_end};
@@ -19,7 +20,7 @@ use cmq_queues::creators;
 use cmq_queues::quotas::{Reservation, Resource};
 use cmq_replication::{Reply, Request};
 
-use crate::entry::Draft;
+use crate::entry::{Draft, TOPIC_PREFIX};
 use crate::removal::FLUSHING;
 use crate::{Topic, TopicCore, TopicError, TopicSettings, Topics, validate};
 
@@ -166,11 +167,14 @@ impl<'a> Topics<'a> {
     /// Deletes a topic. Queues that can take their copies get them first; all other copies are dropped, and counted.
     ///
     /// # Errors
-    /// Topic missing, declared or in use, or the broker cannot take the call now.
+    /// Topic missing, declared, in use or with an archive, or the broker cannot take the call now.
     pub async fn delete_topic(self, name: &str, if_subscribed: IfSubscribed) -> Result<(), TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
             self.check_may_change_topic(&topic)?;
+            if topic.settings.archive.is_some() {
+                return Err(TopicError::HasArchive(name.into()));
+            }
             if self.core.remove_topic(&topic, if_subscribed).await? == Commit::Done {
                 return Ok(());
             }
@@ -249,27 +253,13 @@ impl TopicCore {
         if command.label_bytes() > LABELS_BYTES_MAX {
             return Err(TopicError::TextsTooLong);
         }
-        // Parked copies are of a subscription that exists, which must keep working.
-        let creation = match &command {
-            TopicCommand::Put(put) if put.revision.is_none() && !put.name.starts_with(PARKED_PREFIX) => {
-                let refusal = match put.topic {
-                    None => TopicError::NoMemoryForTopic,
-                    Some(_) => TopicError::NoMemoryForSubscription,
-                };
-                Some(
-                    self.cluster
-                        .replica
-                        .reserve_queue()
-                        .await
-                        .map_err(ServiceError::from)?
-                        .map_err(refusal)?,
-                )
-            }
-            _ => None,
+        let creations = match &command {
+            TopicCommand::Put(put) => self.admit_hidden_queues(put).await?,
+            _ => Vec::new(),
         };
         let node = self.cluster.node.clone();
         let change = async move {
-            let _creation = creation;
+            let _creations = creations;
             let (kind, name) = entry.split_once(':').unwrap_or_default();
             match node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
                 Reply::Catalogue(Ok(_)) => {
@@ -284,6 +274,27 @@ impl TopicCore {
             }
         };
         run_to_end(change).await?
+    }
+
+    /// Reserves the memory of the hidden queues that a put creates, and refuses an archive that the engine version lacks.
+    async fn admit_hidden_queues(&self, put: &TopicPut) -> Result<Vec<Creation>, TopicError> {
+        // Parked copies are of a subscription that exists, which must keep working.
+        let adds_entry = put.revision.is_none() && !put.name.starts_with(PARKED_PREFIX);
+        let old = put.name.strip_prefix(TOPIC_PREFIX).and_then(|name| self.index.topic(name));
+        let adds_archive = put.archive_seconds.is_some() && old.is_none_or(|old| old.archive.is_none());
+        if adds_archive {
+            self.check_archives_in_force().await?;
+        }
+        let refusal = match put.topic {
+            None => TopicError::NoMemoryForTopic,
+            Some(_) => TopicError::NoMemoryForSubscription,
+        };
+        let mut creations = Vec::new();
+        for _ in 0..u8::from(adds_entry) + u8::from(adds_archive) {
+            let reserved = self.cluster.replica.reserve_queue().await.map_err(ServiceError::from)?;
+            creations.push(reserved.map_err(refusal)?);
+        }
+        Ok(creations)
     }
 
     /// Reserves what a topic or subscription adds to `old`. None: no namespace is charged for it.

@@ -16,18 +16,21 @@ pub enum Guarded {
     DeduplicationScope,
     /// Of a Topic.
     WhenBacklogFull,
+    /// Of a Topic.
+    Archive,
     /// Of a Subscription.
     FilterScope,
 }
 
 impl Guarded {
     /// Every such field.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Retention,
         Self::Rewind,
         Self::DeadLetter,
         Self::DeduplicationScope,
         Self::WhenBacklogFull,
+        Self::Archive,
         Self::FilterScope,
     ];
 
@@ -42,6 +45,7 @@ impl Guarded {
             Self::DeadLetter => Protection::DeadLetter.field(),
             Self::DeduplicationScope => "fifo.deduplicationScope",
             Self::WhenBacklogFull => "whenBacklogFull",
+            Self::Archive => "archive",
             Self::FilterScope => "filterPolicyScope",
         }
     }

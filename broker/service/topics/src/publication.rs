@@ -136,10 +136,11 @@ pub(crate) struct Original {
     pub(crate) region: Option<Box<str>>,
     /// What its body and attributes take in an envelope, at most.
     pub(crate) escaped_bytes: usize,
-    timestamp_ms: u64,
+    pub(crate) timestamp_ms: u64,
     /// The message in the queue of a FIFO topic.
-    source: Option<Source>,
+    pub(crate) source: Option<Source>,
     may_sign: bool,
+    is_replayed: bool,
     /// By topic ARN and body, which most subscriptions have in common.
     signatures: Mutex<Vec<(String, Bytes, Signature)>>,
 }
@@ -153,7 +154,17 @@ impl Original {
         source: Option<Source>,
     ) -> Self {
         let (escaped_bytes, signatures) = (message.escaped_bytes(), Mutex::default());
-        Self { id, message, region, escaped_bytes, timestamp_ms, source, may_sign: true, signatures }
+        Self {
+            id,
+            message,
+            region,
+            escaped_bytes,
+            timestamp_ms,
+            source,
+            may_sign: true,
+            is_replayed: false,
+            signatures,
+        }
     }
 
     /// Whether every copy is small enough for a queue, whatever its subscription.
@@ -164,6 +175,11 @@ impl Original {
     /// For a message that the topic cannot vouch for.
     pub(crate) fn unsigned(self) -> Self {
         Self { may_sign: false, ..self }
+    }
+
+    /// For a message from the archive, whose SNS envelopes say so.
+    pub(crate) fn replayed(self) -> Self {
+        Self { is_replayed: true, ..self }
     }
 
     pub(crate) fn copy_for(
@@ -270,6 +286,7 @@ impl Original {
             message: &String::from_utf8_lossy(body),
             timestamp_ms: self.timestamp_ms,
             attributes: &self.message.attributes,
+            is_replayed: self.is_replayed,
         };
         let signature =
             if is_signed && self.may_sign { self.signature(&notification, body, &core.signer) } else { None };

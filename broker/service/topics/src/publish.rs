@@ -1,4 +1,4 @@
-//! A publish: match, render, and store a copy for each subscription before the response.
+//! A publish: match, render, and store a copy for each subscription, and a record for the archive, before the response.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -7,8 +7,10 @@ use cmq_cluster::recording::CallerName;
 use cmq_cluster::types::{BATCH_MESSAGES_MAX, MessageId, PublishId, ServiceError};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
+use futures_util::future::join;
 use futures_util::{Stream, StreamExt, stream};
 use tokio::task::yield_now;
+use tokio::time::Instant;
 
 use crate::bounds::Intake;
 use crate::copy::Source;
@@ -38,6 +40,9 @@ pub struct Publisher {
     subscriptions: Vec<Arc<Subscription>>,
     /// These get nothing, and count what they miss.
     revoked: Vec<Arc<Subscription>>,
+    /// See [`Routed::revision`].
+    revision: u64,
+    began: Instant,
 }
 
 /// A message with the subscriptions that get it.
@@ -46,6 +51,8 @@ pub(crate) struct Routed {
     pub(crate) original: Original,
     /// Sorted.
     pub(crate) subscriptions: Vec<QueueId>,
+    /// The newest revision among the subscriptions that its publish was matched with. 0: the record does not say.
+    pub(crate) revision: u64,
 }
 
 impl Routed {
@@ -60,6 +67,7 @@ impl Topics<'_> {
     /// # Errors
     /// Topic missing, the key may not publish, the rate of the topic, or the broker cannot take the call now.
     pub async fn publisher(self, topic: &str) -> Result<Publisher, TopicError> {
+        let began = Instant::now();
         // Another broker may just have acknowledged a subscription.
         if !Fault::StaleSubscriptions.is_active() {
             self.core.cluster.refresh().await?;
@@ -77,12 +85,16 @@ impl Topics<'_> {
         if !self.core.cluster.limiter.send(topic.id) {
             return Err(self.core.cluster.refuse_for_rate(topic.id).into());
         }
-        let mut subscriptions = self.core.index.subscriptions_of(&topic);
-        subscriptions.retain(|subscription| !subscription.settings.is_pending && !subscription.is_draining());
+        let topic = self.core.with_archive(topic).await?;
+        let mut subscriptions = self.core.subscriptions_with_seams(&topic).await?;
+        let revision = subscriptions.iter().map(|it| it.entry.revision).max().unwrap_or(0);
+        let now_ms = self.core.cluster.clock().0;
+        subscriptions
+            .retain(|it| !it.settings.is_pending && !it.is_draining() && !it.has_ended_delivery(now_ms));
         let revoked =
             subscriptions.extract_if(.., |subscription| self.core.is_revoked(&topic, subscription)).collect();
         let (sender, caller) = (self.core.copy_sender(), self.caller.name.clone());
-        Ok(Publisher { sender, caller, topic, region: None, subscriptions, revoked })
+        Ok(Publisher { sender, caller, topic, region: None, subscriptions, revoked, revision, began })
     }
 }
 
@@ -101,6 +113,11 @@ impl Publisher {
     /// Whether any subscription is in force.
     pub fn has_subscriptions(&self) -> bool {
         !self.subscriptions.is_empty()
+    }
+
+    /// Whether the topic keeps a message that no subscription gets.
+    pub fn has_archive(&self) -> bool {
+        self.topic.archive_queue().is_some()
     }
 
     /// Publishes up to [`BATCH_MESSAGES_MAX`] messages, and says of each what became of it. One that failed can be published again, and
@@ -125,14 +142,14 @@ impl Publisher {
             subscriptions.sort_unstable();
             let missers = matcher.missers(&original, &self.revoked).await?;
             missed.extend(missers.into_iter().map(|subscription| (at, subscription)));
-            routed.push(Routed { original, subscriptions });
+            routed.push(Routed { original, subscriptions, revision: self.revision });
         }
         let notes = core.cluster.notes(caller, self.topic.id);
         let admission = self.admit(&mut routed).map(|suspended| missed.extend(suspended));
         let outcomes = match (admission, self.topic.settings.fifo) {
             (Err(refusal), _) => vec![Err(refusal); routed.len()],
             (Ok(()), Some(_)) => core.append_to_fifo(caller, &self.topic, &routed).await?,
-            (Ok(()), None) => self.fan_out(&routed).await,
+            (Ok(()), None) => self.fan_out_and_archive(&routed).await,
         };
         notes.inspect(|notes| traced::published(notes, &self.subscriptions, &routed, &outcomes, &missed));
         self.topic.activity.published(outcomes.iter().flatten().count());
@@ -196,6 +213,17 @@ impl Publisher {
                 || message.group.is_some() && message.deduplication_id.is_some(),
             "a FIFO topic needs a message group and a deduplication id, which only SNS can give",
         )
+    }
+
+    /// Both go side by side, so an archive adds no wait for a commit.
+    async fn fan_out_and_archive(&self, routed: &[Routed]) -> Vec<Result<Published, ServiceError>> {
+        let core = &self.sender.core;
+        let (outcomes, archived) = join(self.fan_out(routed), core.archive(&self.topic, routed)).await;
+        let complete = match archived {
+            Err(error) if !Fault::ArchiveAcknowledgedLate.is_active() => Err(error),
+            _ => core.check_missed_no_replay(&self.topic, self.revision, self.began).await,
+        };
+        complete.map_or_else(|error| vec![Err(error); routed.len()], |()| outcomes)
     }
 
     async fn fan_out(&self, routed: &[Routed]) -> Vec<Result<Published, ServiceError>> {

@@ -38,6 +38,9 @@ impl TopicCore {
                 .with_grants(grants::narrowed(topic.labels.grants(), wanted.labels.grants()).as_deref());
             draft.settings.publishers.retain(|namespace| wanted.settings.publishers.contains(namespace));
             draft.settings.subscribers.retain(|namespace| wanted.settings.subscribers.contains(namespace));
+            if let Some(archive) = &mut draft.settings.archive {
+                archive.shares_history &= wanted.settings.archive.is_some_and(|it| it.shares_history);
+            }
             self.put_rights(topic, draft).await?;
         }
         Ok(())

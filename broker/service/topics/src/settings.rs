@@ -6,7 +6,7 @@ use cmq_cluster::account::partition;
 use serde::{Deserialize, Serialize};
 
 use crate::alias::made_up_name;
-use crate::{FilterType, Format, MessageFilter, Retry, Target};
+use crate::{Archive, FilterType, Format, MessageFilter, Retry, Target};
 
 /// Stands for the broker's own address in an [`Origin`] that was given none.
 pub(crate) const DEFAULT_BASE_URL: &str = "http://localhost:9324";
@@ -33,6 +33,9 @@ pub struct TopicSettings {
     pub publishers: Vec<String>,
     /// Namespaces beside the owner's that may declare subscriptions.
     pub subscribers: Vec<String>,
+    /// None: it keeps no history. Needs engine version 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<Archive>,
 }
 
 impl Default for TopicSettings {
@@ -48,6 +51,7 @@ impl Default for TopicSettings {
             disables_overrides: false,
             publishers: Vec::new(),
             subscribers: Vec::new(),
+            archive: None,
         }
     }
 }

@@ -41,12 +41,7 @@ impl Topics<'_> {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn topic_rows(self, topics: &[Arc<Topic>]) -> Result<Vec<TopicRow>, ServiceError> {
-        let queues = Vec::from_iter(
-            topics
-                .iter()
-                .filter(|topic| topic.settings.fifo.is_some())
-                .flat_map(|topic| self.core.queues_of(topic)),
-        );
+        let queues = Vec::from_iter(topics.iter().flat_map(|topic| self.core.queues_of_row(topic)));
         let backlogs = self.core.backlogs(&queues).await?;
         Ok(topics.iter().map(|topic| self.topic_row(topic, &backlogs)).collect())
     }
@@ -93,11 +88,20 @@ impl Topics<'_> {
             max_message_bytes: topic.settings.max_message_bytes,
             subscriptions: subscriptions.len() as u32,
             backlog: backlogs.messages(topic.id) + slowest.unwrap_or(0),
+            archive: topic.settings.archive,
+            archived: self.core.archive_status(topic, &backlogs.of(topic.archive_queue().map(|it| it.id))),
         }
     }
 }
 
 impl TopicCore {
+    /// The hidden queues whose counts the row of a topic shows.
+    pub(crate) fn queues_of_row(&self, topic: &Topic) -> Vec<QueueId> {
+        let mut queues = if topic.settings.fifo.is_some() { self.queues_of(topic) } else { Vec::new() };
+        queues.extend(topic.archive_queue().map(|archive| archive.id));
+        queues
+    }
+
     /// The queues that take the dead letters of subscriptions.
     pub fn subscription_dead_letter_queues(&self) -> impl Iterator<Item = QueueId> {
         self.index.subscriptions().into_iter().filter_map(|subscription| {
@@ -168,6 +172,7 @@ impl TopicCore {
             last_matched_ms: tally.last_matched_ms,
             paused_by_broker: self.is_paused_by_broker(subscription),
             alias: self.index.alias_of(subscription),
+            replay: subscription.replay_status(),
         }
     }
 

@@ -225,6 +225,7 @@ impl Topics<'_> {
         mut draft: Draft<SubscriptionSettings>,
     ) -> Result<Commit, TopicError> {
         self.core.confine_to_realm(&mut draft, old);
+        self.core.complete_order(topic, old, &mut draft).await?;
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }

@@ -1,9 +1,12 @@
 //! Which names and settings topics and subscriptions may have.
 
+use cmq_admin::topics::{ARCHIVE_BYTES_MAX, ARCHIVE_BYTES_MIN, ARCHIVE_RETENTION_SECONDS};
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 
 use crate::filter::{Filter, FilterError, PolicyScope};
-use crate::{FilterType, MessageFilter, Retry, SubscriptionSettings, Target, TopicError, TopicSettings};
+use crate::{
+    Archive, FilterType, MessageFilter, Retry, SubscriptionSettings, Target, TopicError, TopicSettings,
+};
 
 const NAME_CHARS_MAX: usize = 256;
 const FIFO_SUFFIX: &str = ".fifo";
@@ -44,7 +47,22 @@ pub(crate) fn topic(topic_name: &str, settings: &TopicSettings) -> Result<(), To
         MAX_MESSAGE_BYTES.contains(&settings.max_message_bytes),
         format!("the message size limit must be {least} to {most} bytes"),
     )?;
+    settings.archive.map_or(Ok(()), archive)?;
     retry(settings.delivery.retry)
+}
+
+fn archive(archive: Archive) -> Result<(), TopicError> {
+    let (least, most) = ARCHIVE_RETENTION_SECONDS.into_inner();
+    require(
+        ARCHIVE_RETENTION_SECONDS.contains(&archive.retention_seconds),
+        format!("the retention of an archive must be {least} to {most} seconds, which is 365 days"),
+    )?;
+    require(
+        archive.max_bytes.is_none_or(|bytes| (ARCHIVE_BYTES_MIN..=ARCHIVE_BYTES_MAX).contains(&bytes)),
+        format!(
+            "the size limit of an archive must be {ARCHIVE_BYTES_MIN} to {ARCHIVE_BYTES_MAX} bytes, or left out"
+        ),
+    )
 }
 
 pub(crate) fn subscription(topic: &TopicSettings, settings: &SubscriptionSettings) -> Result<(), TopicError> {

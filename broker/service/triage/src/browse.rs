@@ -8,9 +8,9 @@ use cmq_cluster::view;
 use cmq_cluster::walk::{BodyPart, Findings, MessageQuery, SeenMessage, SortKey, StoredMessage, TriageError};
 use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_engine::head::MessageHead;
-use cmq_replication::runtime::browse::LookedUp;
-use cmq_topics::{Publication, Subscription, address};
+use cmq_topics::{Subscription, address};
 
+use crate::records::has_records;
 use crate::{Cursor, MessageName, MessageRef, Selection, Triage};
 
 /// The order of a list of messages.
@@ -45,7 +45,7 @@ impl Triage<'_> {
         order: MessageOrder,
     ) -> Result<MessageList, TriageError> {
         let mut selection: Selection = selection.into();
-        let (part, has_records) = (selection.query.body, matches!(entry.role, Role::Topic(_)));
+        let (part, has_records) = (selection.query.body, has_records(entry));
         if has_records && part != BodyPart::None {
             selection.query.body = BodyPart::Whole;
         }
@@ -72,11 +72,11 @@ impl Triage<'_> {
             total =
                 Some(states.into_iter().filter_map(|(is_visited, count)| is_visited.then_some(count)).sum());
         }
-        let messages = page.messages.into_iter().map(|mut message| {
-            if has_records {
-                unwrap_record(&mut message.0, part);
-            }
-            let mut listed = self.show(message, part, &uuids);
+        let messages = page.messages.into_iter().map(|message| {
+            let mut listed = match has_records {
+                true => self.show_record(entry, message, part, &uuids),
+                false => self.show(message, part, &uuids),
+            };
             if entry.role != Role::Queue && entry.parks_for().is_none() {
                 // These hidden queues keep what the broker needs, such as the publish id, in the two fields.
                 let metadata = &mut listed.message.metadata;
@@ -131,7 +131,12 @@ impl Triage<'_> {
         found.ok_or(TriageError::MessageMissing)
     }
 
-    fn show(self, message: (StoredMessage, Findings), part: BodyPart, uuids: &Uuids) -> ListedMessage {
+    pub(crate) fn show(
+        self,
+        message: (StoredMessage, Findings),
+        part: BodyPart,
+        uuids: &Uuids,
+    ) -> ListedMessage {
         let (StoredMessage { seen, head }, Findings { found_in, body, attributes }) = message;
         let priority = seen.view.priority();
         let mut listed = ListedMessage {
@@ -141,6 +146,7 @@ impl Triage<'_> {
             },
             priority: (priority > 0).then_some(priority),
             origin: None,
+            publish: None,
             decoded: body,
             decoded_attributes: attributes,
             found_in,
@@ -191,16 +197,6 @@ impl Triage<'_> {
     ) -> Result<MessageList, TriageError> {
         self.cluster().catch_up().await?;
         self.browse_entry(&subscription.entry, selection, order).await
-    }
-}
-
-/// Shows a part of the body that was published, instead of the whole record of a FIFO topic.
-fn unwrap_record(message: &mut StoredMessage, part: BodyPart) {
-    if let Some(Publication { mut body, .. }) = message.body().as_ref().and_then(Publication::of_record) {
-        if let BodyPart::Prefix(bytes) = part {
-            body.truncate(bytes);
-        }
-        message.seen.body = Some(LookedUp::Found(body));
     }
 }
 

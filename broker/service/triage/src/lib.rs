@@ -16,6 +16,7 @@ mod dead_letters;
 mod overview;
 mod parked;
 mod places;
+mod records;
 pub mod redrive;
 mod replace;
 mod sieve;

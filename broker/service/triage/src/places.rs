@@ -2,6 +2,7 @@
 //!
 //! The broker keeps no job for a selection. A client lists the places, and walks each in bounded steps.
 
+mod archives;
 mod by_time;
 mod list;
 mod moves;
@@ -20,7 +21,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::Visited;
 use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_engine::message::QueueEpoch;
-use cmq_topics::Subscription;
+use cmq_topics::{Subscription, Topic};
 
 use crate::Triage;
 
@@ -30,9 +31,9 @@ pub use steps::Action;
 pub(crate) use moves::DAMAGED;
 pub(crate) use steps::keep;
 
-const KINDS: [PlaceKind; 8] = {
-    use PlaceKind::{Backlog, Discarded, Expired, History, Parked, Queue, Topic, Trash};
-    [Topic, Backlog, Parked, Queue, History, Trash, Expired, Discarded]
+const KINDS: [PlaceKind; 9] = {
+    use PlaceKind::{Archive, Backlog, Discarded, Expired, History, Parked, Queue, Topic, Trash};
+    [Topic, Archive, Backlog, Parked, Queue, History, Trash, Expired, Discarded]
 };
 
 /// Names a place. It is shown as `expired-12-0`.
@@ -71,21 +72,27 @@ pub(crate) struct Holder {
     pub(crate) queue: Arc<QueueEntry>,
     /// Of a live outbox, or of live parked copies.
     subscription: Option<Arc<Subscription>>,
+    /// Of an archive, which belongs to whoever has its topic.
+    topic: Option<Arc<Topic>>,
     /// None: it is live.
     trashed: Option<TrashUsage>,
 }
 
 impl Holder {
     fn live(queue: Arc<QueueEntry>) -> Self {
-        Self { queue, subscription: None, trashed: None }
+        Self { queue, subscription: None, topic: None, trashed: None }
     }
 
     fn of_copies(queue: &Arc<QueueEntry>, subscription: &Arc<Subscription>) -> Self {
         Self { subscription: Some(subscription.clone()), ..Self::live(queue.clone()) }
     }
 
+    fn of_archive(topic: &Arc<Topic>) -> Option<Self> {
+        Some(Self { topic: Some(topic.clone()), ..Self::live(topic.archive_queue()?.clone()) })
+    }
+
     pub(crate) fn in_trash(held: TrashUsage) -> Self {
-        Self { queue: held.entry.queue.clone(), subscription: None, trashed: Some(held) }
+        Self { queue: held.entry.queue.clone(), subscription: None, topic: None, trashed: Some(held) }
     }
 
     pub(crate) fn epoch(&self) -> QueueEpoch {
@@ -102,7 +109,7 @@ impl Holder {
         match (&self.trashed, &self.subscription) {
             (Some(held), _) => held.tenant(),
             (None, Some(subscription)) => subscription.tenant(),
-            (None, None) => self.queue.tenant(),
+            (None, None) => self.topic.as_ref().map_or(&self.queue, |topic| &topic.entry).tenant(),
         }
     }
 
@@ -112,6 +119,7 @@ impl Holder {
             _ if self.trashed.is_some() => PlaceKind::Trash,
             Role::Queue => PlaceKind::Queue,
             Role::Topic(_) => PlaceKind::Topic,
+            Role::Archive { .. } => PlaceKind::Archive,
             Role::Subscription { .. } if self.queue.parks_for().is_some() => PlaceKind::Parked,
             Role::Subscription { .. } => PlaceKind::Backlog,
         }
@@ -173,7 +181,7 @@ impl Triage<'_> {
         let Some(holder) = holder.filter(has_place) else { return Ok(None) };
         match holder.queue.role {
             Role::Queue => self.caller.add_to_trail(Object::Queue(&holder.name())),
-            Role::Topic(_) => self.caller.add_to_trail(Object::Topic(&holder.name())),
+            Role::Topic(_) | Role::Archive { .. } => self.caller.add_to_trail(Object::Topic(&holder.name())),
             Role::Subscription { .. } => {
                 self.caller.add_to_trail(format_args!("subscription/{}", holder.name()))
             }
@@ -181,12 +189,14 @@ impl Triage<'_> {
         Ok(Some(Place { id, holder }))
     }
 
-    /// The queues, topics and subscriptions that are the caller's own. To see a topic is not enough to read its messages.
+    /// The queues, topics, archives and subscriptions that are the caller's own. To see a topic is not enough to read its messages.
     pub(crate) fn live_holders(self) -> Vec<Holder> {
         let index = &self.core.topics.index;
         let queues = self.caller.directory.all().into_iter();
-        let topics = index.topics().into_iter().map(|topic| topic.entry.clone());
-        let mut holders = Vec::from_iter(queues.chain(topics).map(Holder::live));
+        let topics = index.topics();
+        let mut holders =
+            Vec::from_iter(queues.chain(topics.iter().map(|it| it.entry.clone())).map(Holder::live));
+        holders.extend(topics.iter().filter_map(Holder::of_archive));
         for subscription in index.subscriptions() {
             let queues = [&subscription.entry].into_iter().chain(subscription.parked_queue());
             holders.extend(queues.map(|queue| Holder::of_copies(queue, &subscription)));

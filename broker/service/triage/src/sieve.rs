@@ -9,11 +9,12 @@ use cmq_cluster::origin::Stored;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::walk::{BodyPart, Findings, MessageQuery, Page, Sieve, Spent};
 use cmq_engine::browse::MessageView;
-use cmq_engine::catalogue::{QueueEntry, Role};
+use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{AttributeValue, MessageHead};
-use cmq_search::{Decoder, Matcher};
+use cmq_search::{Decoder, Matcher, Verdict};
 use cmq_topics::{Publication, address};
 
+use crate::records::has_records;
 use crate::{Triage, TriageCore};
 
 /// Stands for the source of a message that has none, or none that the caller sees. No queue has this name.
@@ -69,7 +70,7 @@ impl<'a> Triage<'a> {
         let Selection { search, contains, attribute, .. } = &selection;
         let matcher = Matcher::new(search.as_deref(), contains.as_deref(), attribute.as_deref());
         let query = selection.query.clone();
-        let has_records = matches!(queue.role, Role::Topic(_));
+        let has_records = has_records(queue);
         let search =
             Search { core: self.core.clone(), caller: self.caller.clone(), selection, matcher, has_records };
         self.core.cluster.begin_page(query, Some(Box::new(search)))
@@ -83,7 +84,7 @@ struct Search {
     caller: Caller,
     selection: Selection,
     matcher: Matcher,
-    /// Whether the queue is that of a FIFO topic, whose bodies wrap what was published.
+    /// Whether the bodies of the queue wrap what was published.
     has_records: bool,
 }
 
@@ -126,18 +127,36 @@ impl Sieve for Search {
         let Some(body) = body else { return (!self.selection.filters_by_content()).then(Findings::default) };
         let published =
             self.has_records.then(|| Publication::of_record(&Bytes::copy_from_slice(body))).flatten();
-        let published = published.map(|Publication { body, subject, attributes, .. }| {
-            head.attributes = attributes;
-            head.tags.extend(subject);
-            body
-        });
-        let body = published.as_deref().unwrap_or(body);
-        let verdict = self.matcher.examine(body, &head);
+        let (body, verdict) = match &published {
+            Some(published) => (&published.body[..], self.examine_published(published, &mut head)),
+            None => (body, self.matcher.examine(body, &head)),
+        };
         spent.searched_bytes += verdict.decoded_bytes;
         spent.partly_searched += usize::from(verdict.is_partial);
         verdict.is_match.then_some(())?;
         let decoded = if *decodes { decode(query.body, body, &head, spent) } else { Findings::default() };
         Some(Findings { found_in: verdict.found_in, ..decoded })
+    }
+}
+
+impl Search {
+    /// Looks at all that a subscriber can get of a publish, and leaves its attributes in `head`.
+    fn examine_published(&self, message: &Publication, head: &mut MessageHead) -> Verdict {
+        head.attributes.clone_from(&message.attributes);
+        head.tags.extend(message.tags.iter().chain(&message.subject).chain([&message.routing_key]).cloned());
+        let mut verdict = self.matcher.examine(&message.body, head);
+        for body in [&message.queue_body, &message.http_body, &message.https_body].into_iter().flatten() {
+            if verdict.is_match {
+                break;
+            }
+            let next = self.matcher.examine(body, head);
+            verdict = Verdict {
+                decoded_bytes: verdict.decoded_bytes + next.decoded_bytes,
+                is_partial: !next.is_match && (verdict.is_partial || next.is_partial),
+                ..next
+            };
+        }
+        verdict
     }
 }
 

@@ -21,12 +21,14 @@ const FULL: &[&str] = &[
     "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
     "Topic t topicName: events, filter: RoutingKey, deletionPolicy: Delete, whenBacklogFull: Refuse, publishers: [b], \
      subscribers: [b], maxMessageBytes: 2048, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
-    "Topic f.fifo trace: true, fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
+    "Topic f.fifo trace: true, fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}, \
+     archive: {retentionSeconds: 3600, maxBytes: 4194304, sharesHistory: true}",
     "Subscription hook topicRef: {name: t}, format: Sns, paused: true, retry: Backoff, deletionPolicy: Delete, \
      filterPolicy: {a: [b]}, filterPolicyScope: MessageBody, deadLetter: {queueRef: {name: dead}}, \
      http: {url: 'https://127.0.0.1:1/', maxConcurrency: 1, caRef: {name: s, key: k}, \
      authorizationSecretRef: {name: s, key: k}, signingSecretRef: {name: s, key: k}}",
-    "Subscription tags topicRef: {name: f.fifo}, queueRef: {name: f.fifo}, filterTags: [a]",
+    "Subscription tags topicRef: {name: f.fifo}, queueRef: {name: f.fifo}, filterTags: [a], \
+     replay: {from: '2020-01-01T00:00:00Z', until: '2021-01-01T00:00:00Z'}",
     "Subscription b/keys topicRef: {name: t, namespace: default}, http: {url: 'http://127.0.0.1:1/'}, bindingKeys: [a]",
 ];
 
@@ -43,6 +45,8 @@ enum Verdict {
     /// `apply` needs consent, and files take effect at once.
     Revokes,
     Harmless,
+    /// Nothing changes, and writing the field again changes nothing either.
+    Inert,
 }
 
 const VERDICTS: &[(&str, Verdict, &str)] = &[
@@ -64,14 +68,16 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
         "receivesPerSecond retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds",
     ),
     ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
-    ("Topic", Verdict::NeedsConsent, "fifo/deduplicationScope whenBacklogFull"),
-    ("Topic", Verdict::Revokes, "grants grants/0/namespace publishers"),
+    ("Topic", Verdict::NeedsConsent, "archive fifo/deduplicationScope whenBacklogFull"),
+    ("Topic", Verdict::Revokes, "archive/sharesHistory grants grants/0/namespace publishers"),
     ("Topic", Verdict::Harmless, "deletionPolicy fifo/contentBasedDeduplication maxMessageBytes trace"),
+    ("Topic", Verdict::Harmless, "archive/maxBytes"),
     ("Subscription", Verdict::Refused, "http queueRef topicRef/namespace"),
     ("Subscription", Verdict::NeedsConsent, "deadLetter filterPolicyScope"),
     ("Subscription", Verdict::Waits, "bindingKeys filterPolicy filterTags format"),
     ("Subscription", Verdict::Waits, "http/authorizationSecretRef http/caRef http/signingSecretRef"),
-    ("Subscription", Verdict::Harmless, "deletionPolicy http/maxConcurrency paused retry"),
+    ("Subscription", Verdict::Harmless, "deletionPolicy http/maxConcurrency paused replay/until retry"),
+    ("Subscription", Verdict::Inert, "replay"),
 ];
 
 /// The JSON pointers of the fields that a schema does not require.
@@ -115,6 +121,7 @@ async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value], field: &str) 
         (false, 1, true) => Verdict::Waits,
         (false, 0, false) => Verdict::Revokes,
         (true, 0, false) => Verdict::Harmless,
+        (true, 0, true) => Verdict::Inert,
         other => panic!("{other:?} after {unasked:?}"),
     }
 }

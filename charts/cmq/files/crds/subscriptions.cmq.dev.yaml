@@ -48,6 +48,10 @@ spec:
       name: Dropped
       priority: 1
       type: integer
+    - jsonPath: .status.replay.state
+      name: Replay
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -243,6 +247,31 @@ spec:
                 required:
                 - name
                 type: object
+              replay:
+                description: "Delivers earlier messages from the Topic's `archive`. Each new value orders one replay, and replaces one that runs. The same value repeats nothing, and leaving the field out cancels nothing. SNS: `ReplayPolicy`."
+                properties:
+                  from:
+                    description: "Time of the earliest publish, such as `2027-01-31T09:00:00Z`. If the archive begins later for this namespace, so does the replay. SNS: `StartingPoint`."
+                    format: date-time
+                    maxLength: 1024
+                    pattern: >-
+                      ^[12][0-9]{3}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-5][0-9](\.[0-9]{1,9})?(Z|[+-][01][0-9]:[0-5][0-9])$
+                    type: string
+                  until:
+                    description: "Time of the latest publish. New messages are delivered all the same, unlike with SNS's `EndingPoint`. Default: the replay goes on until it joins them."
+                    format: date-time
+                    maxLength: 1024
+                    pattern: >-
+                      ^[12][0-9]{3}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-5][0-9](\.[0-9]{1,9})?(Z|[+-][01][0-9]:[0-5][0-9])$
+                    type: string
+                required:
+                - from
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .until
+                  message: until is later than from
+                  reason: FieldValueInvalid
+                  rule: "!has(self.until) || self.until > self.from"
               retry:
                 description: When a failed POST is repeated.
                 enum:
@@ -336,7 +365,7 @@ spec:
                 maxLength: 1024
                 type: string
               conditions:
-                description: "`Ready` says whether the spec is in force, and `Delivering` whether the target accepts messages. `Reconciling` and `Stalled` are there while they are true."
+                description: "`Ready` says whether the spec is in force, and `Delivering` whether the target accepts messages. `Reconciling`, `Stalled` and `ReplayFailed` are there while they are true."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -432,6 +461,37 @@ spec:
                   True while this object takes part in a rename that is not finished. A deletion
                   then waits for a successor.
                 type: boolean
+              replay:
+                description: >-
+                  The latest replay, whether the spec or `cmq replay` has ordered it. Left out if
+                  there is none.
+                properties:
+                  failure:
+                    description: Why it has failed.
+                    maxLength: 1024
+                    type: string
+                  from:
+                    description: Time of the earliest publish that it delivers.
+                    format: date-time
+                    maxLength: 1024
+                    type: string
+                  reached:
+                    description: Time of the publish that it has reached. Up to a minute old.
+                    format: date-time
+                    maxLength: 1024
+                    type: string
+                  state:
+                    description: "`Pending`, `InProgress`, `Completed` or `Failed`. After `Completed`, its last messages may still be in the backlog."
+                    maxLength: 1024
+                    type: string
+                  until:
+                    description: >-
+                      Time of the latest publish that it delivers. Left out if it joins the new
+                      messages.
+                    format: date-time
+                    maxLength: 1024
+                    type: string
+                type: object
               suspendedSince:
                 description: >-
                   Since when the subscription gets no new messages, because its backlog is full.

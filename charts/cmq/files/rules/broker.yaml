@@ -442,6 +442,17 @@ groups:
             Messages have waited for {{ $labels.topic }}/{{ $labels.subscription }} ({{ $labels.job }}) for more than an hour.
           runbook_url: docs/runbooks.md#cmqsubscriptionbehind
 
+      - alert: CmqReplayFailed
+        expr: max by (namespace, job, tenant, topic, subscription) (cmq_problems{kind="replay_failed"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A replay has failed.
+          description: >-
+            The replay of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) ended before it had delivered all messages. `cmq status` says why.
+          runbook_url: docs/runbooks.md#cmqreplayfailed
+
       - alert: CmqQuotaRefusesSends
         expr: max by (namespace, job, tenant) (cmq_problems{kind="quota_exceeded"}) > 0
         for: 10m

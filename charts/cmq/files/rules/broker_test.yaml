@@ -1007,6 +1007,27 @@ tests:
               runbook_url: docs/runbooks.md#cmqtopicblocked
       - {eval_time: 12m, alertname: CmqTopicBlocked, exp_alerts: []}
 
+  - name: a replay that fails and is ordered again, beside an EndingPoint
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="replay_failed", tenant="shop", topic="t", subscription="s"}
+        values: _x2 1x7 stale
+      - series: cmq_problems{job="cmq", instance="b", kind="replay_failed", tenant="shop", topic="t", subscription="s"}
+        values: _x2 1x7 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="delivery_ended", topic="t", subscription="ended"}
+        values: 1x12
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CmqReplayFailed, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CmqReplayFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, topic: t, subscription: s}
+            exp_annotations:
+              summary: A replay has failed.
+              description: The replay of t/s (cmq) ended before it had delivered all messages. `cmq status` says why.
+              runbook_url: docs/runbooks.md#cmqreplayfailed
+      - {eval_time: 12m, alertname: CmqReplayFailed, exp_alerts: []}
+
   - name: a closed queue that stays, and one that drains
     interval: 1m
     input_series:

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::topics::{
-    DeclareTopicsRequest, DeclareTopicsResponse, DeclaredSubscription, DeclaredTopic, Failure, ObjectName,
-    Outcome, Problem, ProblemCode, SubscriptionDeletion, SubscriptionList, SubscriptionStatus, TopicRow,
-    TopicWithdrawal,
+    ArchiveStatus, DeclareTopicsRequest, DeclareTopicsResponse, DeclaredSubscription, DeclaredTopic, Failure,
+    ObjectName, Outcome, Problem, ProblemCode, SubscriptionDeletion, SubscriptionList, SubscriptionStatus,
+    TopicRow, TopicWithdrawal, shortens_archive,
 };
 use cmq_admin::{DeclaredBy, GrantsRequest, HandoverKind, HandoverRequest, Realm};
 use cmq_operator::admin::{CallError, PodAddress};
@@ -20,6 +20,8 @@ pub(crate) struct Topics {
     pub(crate) outages: BTreeMap<String, (u64, Failure)>,
     /// What subscriptions report beside their rows, likewise.
     pub(crate) statuses: BTreeMap<String, SubscriptionStatus>,
+    /// The messages in each archive.
+    pub(crate) archived: u64,
     /// The region of the pod that was last called, with a colon.
     arn_prefix: String,
 }
@@ -71,7 +73,13 @@ impl Topics {
             response.withdraw_subscriptions.push(outcome);
         }
         for item in &request.withdraw_topics {
-            let outcome = self.remove(item, |found| &found.topic, &mut response);
+            let has_history =
+                self.archived > 0 && self.topics.get(&item.object()).is_some_and(|it| it.archive.is_some());
+            let outcome = if has_history && item.deletion_policy != Some(SubscriptionDeletion::Delete) {
+                problem(ProblemCode::ConsentRequired)
+            } else {
+                self.remove(item, |found| &found.topic, &mut response)
+            };
             if outcome == Outcome::Done(()) {
                 self.topics.remove(&item.object());
             }
@@ -143,12 +151,19 @@ impl Topics {
         {
             return problem(ProblemCode::NameTaken);
         }
+        let had = self.topics.get(&topic.object).and_then(|old| old.archive);
+        if shortens_archive(had, topic.archive) && !topic.may_shorten_archive {
+            return problem(ProblemCode::ConsentRequired);
+        }
         self.topics.insert(topic.object.clone(), topic.clone());
         let subscriptions =
             self.subscriptions.values().filter(|found| found.topic == topic.object).count() as u32;
         Outcome::Done(TopicRow {
             arn: format!("arn:{}{}", self.arn_prefix, topic.topic_name),
             subscriptions,
+            archived: topic
+                .archive
+                .map(|_| ArchiveStatus { messages: self.archived, ..ArchiveStatus::default() }),
             ..TopicRow::default()
         })
     }
@@ -160,6 +175,10 @@ impl Topics {
         let namespace = &subscription.object.namespace;
         if *namespace != topic.object.namespace && !topic.subscribers.contains(namespace) {
             return problem(ProblemCode::NamespaceNotAllowed);
+        }
+        let ordered = self.subscriptions.get(&subscription.object).and_then(|old| old.replay);
+        if topic.archive.is_none() && subscription.replay.is_some_and(|span| Some(span) != ordered) {
+            return problem(ProblemCode::ArchiveMissing);
         }
         self.subscriptions.insert(subscription.object.clone(), subscription.clone());
         Outcome::Done(self.row(subscription))

@@ -35,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     example!("schedules.yaml"),
     example!("worker.yaml"),
     example!("topics.yaml"),
+    example!("replay.yaml"),
     example!("service-accounts.yaml"),
     example!("keda.yaml"),
     example!("lambda.yaml" on "keda.yaml"),

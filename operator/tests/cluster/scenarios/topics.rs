@@ -12,6 +12,7 @@ use crate::cluster::broker::topics::Topics;
 use crate::cluster::scenario::{Act, Scenario};
 use crate::cluster::world::World;
 
+pub(super) mod history;
 pub(super) mod undelivered;
 
 const SUBSCRIPTION: &str = "Subscription";

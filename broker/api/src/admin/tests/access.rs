@@ -131,7 +131,8 @@ async fn a_key_file_that_changes_counts_at_once_and_never_opens_the_port() {
 async fn a_read_only_console_refuses_all_but_reads_and_backups() {
     let broker = Broker::start_with(1, console(ConsolePort::Admin(None), true)).await;
     let changes = ROUTES.iter().filter(|route| {
-        route.method != "GET" && !["backUp", "testFilters", "countMessages"].contains(&route.id)
+        route.method != "GET"
+            && !["backUp", "testFilters", "countMessages", "countReplay"].contains(&route.id)
     });
     assert_eq!(
         routes_with("changes_off", broker.address, BY).await,

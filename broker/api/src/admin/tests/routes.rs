@@ -12,9 +12,9 @@ fn no_route_hides_another() {
             find(&ROUTES, &route.method.parse().unwrap(), &format!("{PREFIX}{}", route.path)).unwrap();
         assert_eq!(found.route.id, route.id);
         assert_eq!(ROUTES.iter().filter(|other| other.id == route.id).count(), 1, "{}", route.id);
-        // These two only read, but their messages and selections do not belong in a URL.
+        // These only read, but their messages, selections and spans do not belong in a URL.
         assert_eq!(
-            route.method == "GET" || ["testFilters", "countMessages"].contains(&route.id),
+            route.method == "GET" || ["testFilters", "countMessages", "countReplay"].contains(&route.id),
             route.needs == Need::Read,
             "{}",
             route.id

@@ -1,5 +1,6 @@
 //! Two teams on the console's port. All that belongs to `bank` has that word in its name or body.
 
+mod archives;
 mod forwards;
 mod people;
 mod places;
@@ -37,7 +38,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters getSample changeVisibility \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
     listPlaces listPlaceMessages countMessages deleteMessages eraseMessages moveMessages makeMessagesReady \
-    listTrash undo eraseTrashEntry emptyTrash \
+    listTrash undo eraseTrashEntry emptyTrash countReplay startReplay stopReplay \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.
@@ -171,6 +172,8 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
             "getHistory" | "getTrace" => ("?queue={queue}", ""),
             "canI" => ("?identity=a/b&right=send&queue={queue}", ""),
             "rewindQueue" => ("", r#"{"start": 1}"#),
+            "countReplay" => ("", r#"{"span": {"fromMs": 0}}"#),
+            "startReplay" => ("", r#"{"fromMs": 0}"#),
             "sendMessages" => ("", r#"{"messages": [{"body": {"text": "a"}}]}"#),
             "testFilters" => ("", r#"{"message": {"body": {"text": "a"}}}"#),
             "publishMessage" | "replaceMessage" => ("", r#"{"body": {"text": "a"}}"#),
@@ -191,6 +194,8 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
         let (on_own, on_foreign) = match route.id {
             id if !FOR_TEAMS.split(' ').any(|open| open == id) => ("not_for_teams", "not_for_teams"),
             "rewindQueue" => ("refused", "queue_not_found"),
+            // These topics have no archive.
+            "countReplay" | "startReplay" => ("invalid_body", "topic_not_found"),
             _ if route.path.contains("{entry}") => ("entry_not_found", "entry_not_found"),
             _ if route.path.contains("{ref}") => ("message_not_found", "queue_not_found"),
             _ if line.contains("{queue}") => ("200", "queue_not_found"),

@@ -1,5 +1,6 @@
 //! The questions of somebody on call. Where brokers could differ, each step goes to another one of three.
 
+mod archives;
 mod dead_letters;
 mod places;
 mod queues;

@@ -6,7 +6,7 @@ use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
 use cmq_topics::{
     DeduplicationScope, Dialect, Format, IfSubscribed, Retry, SubscriptionKey, SubscriptionSettings, Target,
-    TopicError, TopicSettings, admin_api_labels,
+    TopicError, TopicSettings, admin_api_labels, with_replay,
 };
 use hyper::StatusCode;
 
@@ -17,16 +17,16 @@ const FORCE: &[Parameter] =
     &[Parameter::new("force", Values::Flag, "Also deletes subscriptions and undelivered copies.")];
 
 const SUBSCRIPTION_FORM: &str =
-    r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue"}"#;
+    r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue", "replay"}"#;
 
 pub(in crate::admin) fn routes() -> Vec<Route> {
     vec![
         Route::new("PUT /topics/{topic}", "createTopic", Change, create)
             .optional_body::<NewTopic>()
             .about("Create a topic, as a client would."),
-        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, delete)
-            .query(FORCE)
-            .about("Delete a topic that no object declares."),
+        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, delete).query(FORCE).about(
+            "Delete a topic that no object declares. If it has an archive, call `deleteArchive` first.",
+        ),
         Route::new("PUT /topics/{topic}/subscriptions/{name}", "subscribe", Change, subscribe)
             .large_body::<NewSubscription>()
             .about(
@@ -56,14 +56,13 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
 }
 
 async fn create(call: Call) -> Result<ListedTopic, ApiError> {
-    let NewTopic { content_based_deduplication, filter_type } =
-        call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType"}"#)?;
+    let NewTopic { content_based_deduplication, filter_type, archive } =
+        call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType", "archive"}"#)?;
     let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);
     let settings =
-        TopicSettings { fifo, content_based_deduplication, filter_type, ..TopicSettings::default() };
+        TopicSettings { fifo, content_based_deduplication, filter_type, archive, ..TopicSettings::default() };
     call.service()?.topics().create_topic(call.path("topic"), settings, Labels::default()).await?;
-    let topic = call.service()?.topics().topic(call.path("topic")).await?;
-    Ok(super::rows(&call, &[topic]).await?.remove(0))
+    super::listed(&call).await
 }
 
 async fn delete(call: Call) -> Result<Deleted, ApiError> {
@@ -74,7 +73,12 @@ async fn delete(call: Call) -> Result<Deleted, ApiError> {
 }
 
 async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
-    let NewSubscription { target, format, filter, dead_letter_queue } = call.json(SUBSCRIPTION_FORM)?;
+    let NewSubscription { target, format, filter, dead_letter_queue, replay } =
+        call.json(SUBSCRIPTION_FORM)?;
+    let labels = match replay {
+        Some(span) => with_replay(&admin_api_labels(), super::replay::checked(span)?),
+        None => admin_api_labels(),
+    };
     let (service, is_http) = (call.service()?, matches!(target, Target::Http(_)));
     // An endpoint would get the bodies, and the counts of a filter would tell what is in them.
     if !call.shows_bodies() && (is_http || filter != MessageFilter::All) {
@@ -103,7 +107,7 @@ async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
     }
     if !service
         .topics()
-        .subscribe(call.path("topic"), Some(call.path("name")), settings, admin_api_labels())
+        .subscribe(call.path("topic"), Some(call.path("name")), settings, labels)
         .await?
         .is_new
     {

@@ -27,9 +27,9 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
             .walks()
             .computes()
             .about(
-                "Find a real message to test filters with. A topic keeps none, so this reads the backlogs \
-                 and target queues of its subscriptions. A raw copy cannot be told from a message that \
-                 was sent to the queue. Copies have no routing key, so a topic that filters by it has no \
+                "Find a real message to test filters with. This reads the backlogs and target queues of the \
+                 topic's subscriptions, and not its archive. A raw copy cannot be told from a message \
+                 that was sent to the queue. Copies have no routing key, so a topic that filters by it has no \
                  sample.",
             ),
     ]
@@ -45,7 +45,9 @@ async fn get(call: Call) -> Result<Sample, ApiError> {
     } else {
         match find(service, &topic, call.path("topic")).await? {
             Some((message, explanation)) => (Some(message), explanation),
-            None => (None, "A topic keeps no messages, and no copy was found in the queues or backlogs of its subscriptions.".into()),
+            None => {
+                (None, "No copy was found in the queues or backlogs of this topic's subscriptions.".into())
+            }
         }
     };
     Ok(Sample { message, explanation })

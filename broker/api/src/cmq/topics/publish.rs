@@ -45,6 +45,8 @@ impl Publish {
             return Err(Error::ROUTING_KEY_LACKING);
         }
         let unmatched = if publisher.has_subscriptions() { Error::NO_MATCH } else { Error::NO_SUBSCRIPTION };
+        // An archive keeps what no subscription takes. After an error, the publisher would send it again.
+        let is_kept = publisher.has_archive();
         let shared = Publication { tags, routing_key, ..Publication::default() };
         let messages = bodies.into_iter().map(|body| Publication { body, ..shared.clone() }).collect();
         let published: Result<Vec<_>, _> = publisher.publish(messages).await?.into_iter().collect();
@@ -53,7 +55,7 @@ impl Publish {
             // Whatever kept a copy from being stored, even a full queue, the publisher has to retry.
             other => Error::INTERNAL.because(&other),
         })?;
-        if published.iter().all(|message| message.matched == 0) {
+        if !is_kept && published.iter().all(|message| message.matched == 0) {
             return Err(unmatched);
         }
         let ids: Vec<_> = published.iter().map(|message| MessageId(message.id.number())).collect();

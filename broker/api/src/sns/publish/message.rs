@@ -1,11 +1,11 @@
 //! One message of a publish request.
 
-use std::fmt;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cmq_engine::head::Attribute;
 use cmq_topics::{Publication, TopicSettings};
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::attributes;
@@ -13,8 +13,6 @@ use crate::sns::{Error, Parameters};
 
 const SUBJECT_CHARS_MAX: usize = 100;
 const FIFO_ID_CHARS_MAX: usize = 128;
-/// The members of a structured message that have a use.
-const PROTOCOLS: [&str; 4] = ["default", "sqs", "http", "https"];
 
 /// A message that passed the checks which do not depend on the topic.
 pub(in crate::sns) struct Message {
@@ -88,10 +86,11 @@ fn fifo_id(parameters: &mut Parameters, name: &str) -> Result<Option<Box<str>>, 
 }
 
 fn split_by_protocol(publication: Publication) -> Result<Publication, Error> {
-    let ByProtocol(members) = serde_json::from_slice(&publication.body)
+    let members: BTreeMap<Protocol, &RawValue> = serde_json::from_slice(&publication.body)
         .map_err(|_| Error::invalid("Message Structure - JSON message body failed to parse"))?;
     let [default, queue_body, http_body, https_body] =
-        members.map(|member| serde_json::from_str::<String>(member?.get()).ok().map(Bytes::from));
+        [Protocol::Default, Protocol::Sqs, Protocol::Http, Protocol::Https]
+            .map(|name| serde_json::from_str::<String>(members.get(&name)?.get()).ok().map(Bytes::from));
     let body =
         default.ok_or_else(|| Error::invalid("Message Structure - No default entry in JSON message body"))?;
     // The default may be empty, even if all other texts are for protocols that this broker lacks.
@@ -99,28 +98,33 @@ fn split_by_protocol(publication: Publication) -> Result<Publication, Error> {
     Ok(Publication { body, queue_body, http_body, https_body, ..publication })
 }
 
-/// The last member with each name of [`PROTOCOLS`]. The others, of which there may be a hundred thousand, take no memory.
-struct ByProtocol<'a>([Option<&'a RawValue>; PROTOCOLS.len()]);
-
-impl<'de> Deserialize<'de> for ByProtocol<'de> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_map(Self(Default::default()))
-    }
+/// The name of a member of a structured message. A derived struct would refuse a repeated name, which SNS accepts.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(field_identifier, rename_all = "lowercase")]
+enum Protocol {
+    Default,
+    Sqs,
+    Http,
+    Https,
+    /// All other members share one entry of the map, because there may be a hundred thousand.
+    #[serde(other)]
+    Other,
 }
 
-impl<'de> Visitor<'de> for ByProtocol<'de> {
-    type Value = Self;
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
+    fn split(body: &'static str) -> Result<Publication, Error> {
+        split_by_protocol(Publication { body: body.into(), ..Publication::default() })
     }
 
-    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
-        while let Some((name, value)) = members.next_entry::<String, &RawValue>()? {
-            if let Some(at) = PROTOCOLS.iter().position(|protocol| *protocol == name) {
-                self.0[at] = Some(value);
-            }
-        }
-        Ok(self)
+    #[test]
+    fn a_structured_message_is_an_object_whose_last_text_for_a_protocol_counts() {
+        let body = r#"{"default": "a", "sms": [], "sq\u0073": "q", "http": 1, "HTTPS": "s", "default": "b"}"#;
+        let message = split(body).unwrap();
+        assert_eq!((message.body, message.queue_body), (Bytes::from("b"), Some(Bytes::from("q"))));
+        assert_eq!((message.http_body, message.https_body), (None, None));
+        assert!(split(r#"["a", "b", "c", "d"]"#).is_err());
     }
 }

@@ -6,10 +6,9 @@ use cmq_topics::{Format, MessageFilter, Subscription, SubscriptionSettings, Targ
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{WAS_AUTHENTICATED, endpoint, is_fifo, queue_of_arn};
+use super::{WAS_AUTHENTICATED, endpoint, is_fifo, queue_of_arn, replay_policy};
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
-use crate::sns::topics::attributes::refuse_archive;
 use crate::sns::{Context, Error, delivery_policy};
 
 const SCOPE: &str = "FilterPolicyScope";
@@ -65,7 +64,7 @@ impl Editor<'_> {
                 }
                 ATTRIBUTES.set(self.labels, name, (!value.is_empty()).then_some(value));
             }
-            "ReplayPolicy" => refuse_archive(name, value)?,
+            replay_policy::NAME => replay_policy::set(value, self.labels)?,
             _ => return Err(Error::invalid("AttributeName")),
         }
         Ok(())
@@ -136,7 +135,10 @@ pub(super) fn are_in_force(context: &Context, subscription: &Subscription, given
     let mut editor = Editor { topic: &subscription.topic_name, settings: &mut settings, labels: &mut labels };
     let is_valid = editor.set_all(given).is_ok();
     context.service.topics().resolve_destinations(&mut settings, Some(&subscription.settings));
-    is_valid && settings == subscription.settings
+    let policy = given.get(replay_policy::NAME);
+    is_valid
+        && settings == subscription.settings
+        && policy.is_none_or(|policy| replay_policy::is_in_force(subscription, policy))
 }
 
 /// The attributes that lists show too. An ARN reads back as it was set, unless a declaration has changed the queue since.
@@ -173,6 +175,8 @@ pub(super) fn show(context: &Context, topic: &Topic, subscription: &Subscription
     for name in ["DeliveryPolicy", "SubscriptionRoleArn"] {
         shown[name] = ATTRIBUTES.get(labels, name).into();
     }
+    shown[replay_policy::NAME] = replay_policy::show(subscription).into();
+    shown["ReplayStatus"] = replay_policy::status(subscription).into();
     if let (Some(policy), scope) = filter_policy(settings, labels) {
         shown["FilterPolicy"] = policy.into();
         shown[SCOPE] = scope_name(scope).into();

@@ -6,9 +6,11 @@ use cmq_admin::DeduplicationScope;
 use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::catalogue::Labels;
+use cmq_topics::envelope::timestamp;
 use cmq_topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
 use serde_json::{Map, Value, json};
 
+use super::archive_policy;
 use crate::rules::warn_once;
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
@@ -49,7 +51,7 @@ pub(in crate::sns) fn set(
             *labels = with_backlog_policy(labels, backlog_policy(value)?);
             return Ok(());
         }
-        "ArchivePolicy" => return refuse_archive(name, value),
+        archive_policy::NAME => return archive_policy::set(value, settings, labels),
         "FifoThroughputScope" => {
             *settings.fifo.as_mut().ok_or_else(fifo_only)? = match value {
                 "" | "Topic" => DeduplicationScope::Queue,
@@ -116,16 +118,6 @@ fn backlog_policy(value: &str) -> Result<Option<WhenBacklogFull>, Error> {
     }
 }
 
-/// Accepts only the value of `ArchivePolicy` or `ReplayPolicy` that turns it off.
-pub(in crate::sns) fn refuse_archive(name: &str, value: &str) -> Result<(), Error> {
-    if parameters::json::<Map<String, Value>>(name, value)?.is_empty() {
-        return Ok(());
-    }
-    Err(Error::invalid(format_args!(
-        "{name}: topics have no archive; to receive messages again, subscribe a standard queue and rewind it"
-    )))
-}
-
 /// Whether an attribute configures something that exists only in AWS.
 pub(super) fn has_no_effect(name: &str) -> bool {
     let targets = ["HTTP", "SQS", "Lambda", "Firehose", "Application"];
@@ -161,6 +153,7 @@ pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscr
     let Topic { name, settings, labels, .. } = topic;
     let deleted = subscriptions.iter().filter(|subscription| subscription.is_deactivated()).count();
     let pending = subscriptions.iter().filter(|subscription| subscription.settings.is_pending).count();
+    let (now_ms, _) = context.service.cluster().clock();
     let mut shown = json!({
         "TopicArn": context.topic_arn(name),
         "Owner": context.origin.account,
@@ -173,11 +166,13 @@ pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscr
         "FifoTopic": settings.fifo.map(|_| true),
         "ContentBasedDeduplication": settings.fifo.map(|_| settings.content_based_deduplication),
         "FifoThroughputScope": (settings.fifo == Some(DeduplicationScope::MessageGroup)).then_some("MessageGroup"),
+        "BeginningArchiveTime": topic.archive_beginning_ms(now_ms).map(timestamp),
         WHEN_BACKLOG_FULL: topic.when_backlog_full(),
     });
     for (name, value) in ATTRIBUTES.iter(labels) {
         shown[name] = value.into();
     }
+    shown[archive_policy::NAME] = archive_policy::show(topic).into();
     // CMQ calls and declarations change the size limit without updating its label.
     if shown["MaximumMessageSize"].is_string()
         || settings.max_message_bytes != TopicSettings::default().max_message_bytes

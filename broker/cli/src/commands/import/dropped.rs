@@ -5,7 +5,8 @@ use serde_json::Value;
 use crate::aws::Attributes;
 
 /// Attributes that become fields of a manifest.
-const IMPORTED: [&str; 16] = [
+const IMPORTED: [&str; 17] = [
+    "ArchivePolicy",
     "ContentBasedDeduplication",
     "DeduplicationScope",
     "DelaySeconds",
@@ -60,11 +61,11 @@ pub(super) fn attributes(attributes: &Attributes) -> impl Iterator<Item = (&str,
 
 fn remedy(attribute: &str) -> &'static str {
     match attribute {
-        "ArchivePolicy" | "ReplayPolicy" => "set rewindSeconds on a standard queue instead",
         "DeliveryPolicy" => "check the retry of the subscriptions",
         "KmsMasterKeyId" | MANAGED_ENCRYPTION => "encrypt the volumes instead",
         "Policy" => "add grants instead",
         "RedriveAllowPolicy" => "every Queue of the namespace may use this one",
+        "ReplayPolicy" => "the new archive starts empty, and the subscription gets live messages",
         "SignatureVersion" => "give the broker a signing key if subscribers verify signatures",
         _ => "a manifest has no field for it",
     }

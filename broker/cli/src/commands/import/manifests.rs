@@ -5,6 +5,7 @@ use std::iter::successors;
 use std::ops::RangeInclusive;
 
 use anyhow::{Context, Result, bail, ensure};
+use cmq_admin::topics::ARCHIVE_RETENTION_SECONDS;
 use cmq_base::filter_policy::Policy;
 use cmq_crds::bounds;
 use cmq_crds::{GROUP, VERSION};
@@ -87,6 +88,11 @@ impl Manifests {
             "whenBacklogFull": topic.attributes.get("WhenBacklogFull"),
         });
         self.set_numbers(&label, &mut spec, &topic.attributes, &[MESSAGE_SIZE])?;
+        if let Some(days) = number(&topic.attributes.json("ArchivePolicy")?, "MessageRetentionPeriod")? {
+            let seconds = days.saturating_mul(86_400);
+            spec["archive"]["retentionSeconds"] =
+                self.clamp(&label, "archive.retentionSeconds", seconds, &ARCHIVE_RETENTION_SECONDS);
+        }
         self.warn_of_dropped(&label, &topic.attributes);
         self.push(&identity, spec);
         for same_endpoint in topic.subscriptions.chunk_by(|(one, _), (next, _)| one.endpoint == next.endpoint)
@@ -135,12 +141,7 @@ impl Manifests {
             Ok(())
         });
         if let Some(queue) = dead_letter_queue {
-            let receives = match &policy["maxReceiveCount"] {
-                Value::Null => Some(DEFAULT_MAX_RECEIVE_COUNT),
-                Value::String(text) => text.parse().ok(),
-                number => number.as_u64(),
-            };
-            let receives = receives.context("invalid maxReceiveCount")?;
+            let receives = number(&policy, "maxReceiveCount")?.unwrap_or(DEFAULT_MAX_RECEIVE_COUNT);
             spec["deadLetter"] = self.queue_ref(&queue);
             spec["deadLetter"]["maxReceiveCount"] =
                 self.clamp(&label, "maxReceiveCount", receives, &queue::MAX_RECEIVE_COUNT);
@@ -269,6 +270,16 @@ impl Manifests {
             "spec": without_nulls(spec),
         }));
     }
+}
+
+/// A member of a policy, which AWS takes as a number or as a string.
+fn number(policy: &Value, member: &str) -> Result<Option<u64>> {
+    let number = match &policy[member] {
+        Value::Null => return Ok(None),
+        Value::String(text) => text.parse().ok(),
+        number => number.as_u64(),
+    };
+    number.map(Some).with_context(|| format!("invalid {member}"))
 }
 
 /// Fails for a policy that the broker would refuse.

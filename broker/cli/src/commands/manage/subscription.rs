@@ -1,8 +1,8 @@
 //! `cmq subscription`.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::{Args, Subcommand, ValueEnum};
-use cmq_admin::topics::{self, HttpTarget, MessageFilter, SubscriptionStatus};
+use cmq_admin::topics::{self, HttpTarget, MessageFilter, ReplaySpan, SubscriptionStatus};
 use cmq_admin::triage::{Deleted, NewSubscription};
 use http::Method;
 
@@ -12,8 +12,9 @@ use crate::commands::Outcome;
 use crate::subscription::{self, Subscription as Existing};
 use crate::target::Target;
 use crate::terminal::Terminal;
-use crate::terminal::format::count;
+use crate::terminal::format::{count, time};
 use crate::trash;
+use crate::when::When;
 
 #[derive(Subcommand)]
 pub(crate) enum Subscription {
@@ -66,6 +67,9 @@ pub(crate) struct Create {
     /// Move what cannot be delivered to this queue, instead of parking it
     #[arg(long, value_name = "QUEUE")]
     dead_letter_queue: Option<String>,
+    /// Start with the archived messages that were published since then; give an age such as 2d, or a time such as 2030-01-31T03:00:00Z
+    #[arg(long, value_name = "WHEN", value_parser = When::parse)]
+    since: Option<When>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -113,22 +117,27 @@ impl Create {
             (!self.binding_keys.is_empty()).then_some(MessageFilter::BindingKeys(self.binding_keys)),
         ];
         let filter = filters.into_iter().flatten().next().unwrap_or_default();
-        let new = NewSubscription { target, format, filter, dead_letter_queue: self.dead_letter_queue };
+        let now_ms = if self.since.is_some() { client.broker().await?.now_ms } else { 0 };
+        let replay =
+            self.since.map(|since| ReplaySpan { from_ms: since.unix_ms(now_ms), ..ReplaySpan::default() });
+        let new =
+            NewSubscription { target, format, filter, dead_letter_queue: self.dead_letter_queue, replay };
         let status: SubscriptionStatus =
             client.put(&Path::new(["topics", &self.topic, "subscriptions", &name]), &new).await?;
-        terminal.show(&status, [format!("Created {}/{name}.", self.topic), format!("ARN: {}", status.arn)])
+        let mut lines = vec![format!("Created {}/{name}.", self.topic), format!("ARN: {}", status.arn)];
+        lines.extend(status.replay.as_ref().map(|replay| {
+            let since = time(replay.span.from_ms);
+            format!("It starts with what was published since {since}; `cmq replay` shows the progress.")
+        }));
+        terminal.show(&status, lines)
     }
 }
 
 impl Named {
-    async fn connect(mut self, target: &Target) -> Result<(Client, Existing)> {
-        if self.subscription.contains('/')
-            && let (client, Some(existing)) = subscription::connect(target, &mut self.subscription).await?
-        {
-            refuse_declared(&existing, existing.status().declared_by.as_ref())?;
-            return Ok((client, existing));
-        }
-        bail!("write TOPIC/SUBSCRIPTION; `cmq topics` lists them")
+    async fn connect(self, target: &Target) -> Result<(Client, Existing)> {
+        let (client, existing) = subscription::connect_to_one(target, self.subscription).await?;
+        refuse_declared(&existing, existing.status().declared_by.as_ref())?;
+        Ok((client, existing))
     }
 
     async fn switch(self, target: &Target, call: &str, done: &str, terminal: &Terminal) -> Result<()> {
@@ -139,7 +148,7 @@ impl Named {
 
     async fn delete(self, target: &Target, erases: bool, terminal: &Terminal) -> Result<()> {
         let (client, existing) = self.connect(target).await?;
-        let SubscriptionStatus { name, backlog, parked, .. } = existing.status();
+        let SubscriptionStatus { backlog, parked, .. } = existing.status();
         terminal.confirm(format!(
             "This deletes the subscription {existing} on {}, with {} waiting and {}. {}",
             client.broker().await?.name,
@@ -148,7 +157,7 @@ impl Named {
             trash::undo_notice(&client, backlog + parked, erases).await?
         ))?;
         // Without `force`, the broker keeps messages that came while the question said that there are none.
-        let path = Path::new(["topics", existing.topic(), "subscriptions", name]);
+        let path = existing.own_path();
         let deleted: Deleted = client.call(Method::DELETE, &path.with("force", backlog + parked > 0)).await?;
         if erases {
             trash::erase_subscription(&client, existing.status()).await?;

@@ -51,7 +51,7 @@ impl Catalogue {
         parent: Option<QueueId>,
         wanted: &QueueAttributes,
     ) -> QueueAttributes {
-        let mut attributes = QueueAttributes { dead_letter: None, ..wanted.clone() };
+        let mut attributes = QueueAttributes { dead_letter: None, is_archive: false, ..wanted.clone() };
         if !self.engine.has_relays() {
             return attributes;
         }

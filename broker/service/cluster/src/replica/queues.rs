@@ -210,7 +210,7 @@ impl Replica {
     }
 
     /// The sequence number behind the last message of a lane, which the lane keeps.
-    pub(crate) async fn lane_end(&self, shard: GroupId, queue: QueueId, lane: LaneId) -> Queried<u64> {
+    pub async fn lane_end(&self, shard: GroupId, queue: QueueId, lane: LaneId) -> Queried<u64> {
         Ok(self.node.query(move |driver| machine(driver, shard)?.lane_end(queue, lane)).await?.unwrap_or(0))
     }
 }

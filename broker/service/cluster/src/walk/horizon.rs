@@ -2,9 +2,10 @@
 
 use cmq_engine::message::BodyRef;
 use cmq_replication::GroupId;
+use serde::{Deserialize, Serialize};
 
-/// What the shards had applied at one moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// What the shards had applied at one moment. Replays store its JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Horizon {
     /// No message had a later send time.
     pub stamp_ms: u64,
@@ -19,7 +20,8 @@ impl Horizon {
         at.and_then(|at| self.indexes.get(at)).copied().unwrap_or(0)
     }
 
-    pub(super) fn precedes(&self, shard: GroupId, body: BodyRef) -> bool {
+    /// Whether a message was stored after it.
+    pub fn precedes(&self, shard: GroupId, body: BodyRef) -> bool {
         self.index(shard) < body.index
     }
 

@@ -43,10 +43,10 @@ impl Declarations<'_> {
         let mut run = Run { declarations: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
         let mut problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
-        // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
+        // Declaring a queue relabels the subscriptions that clients made for it, and so does the progress of a replay. Neither is a conflict.
         for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
             if let Some(current) = self.core.topics.index.subscription(old.id)
-                && current.owner.is_none()
+                && current.owner == old.owner
                 && current.settings == old.settings
             {
                 *old = current;

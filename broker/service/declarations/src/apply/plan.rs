@@ -6,6 +6,7 @@
 //!
 //! An *omission* is a loss that only the default of a [`Guarded`] field causes. It counts even while no message is at stake.
 
+mod archives;
 mod queue_removals;
 mod queues;
 mod subscriptions;

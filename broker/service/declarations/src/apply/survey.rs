@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cmq_admin::topics::ObjectName;
 use cmq_cluster::AccountId;
-use cmq_cluster::types::ServiceError;
+use cmq_cluster::types::{ServiceError, stored};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
@@ -27,10 +27,14 @@ pub struct Present {
     pub(super) subscriptions: Vec<Arc<Subscription>>,
     /// What waits or is parked, for each subscription.
     pub(super) copies: HashMap<QueueId, u64>,
+    /// The messages in the archive of each topic that has one.
+    pub(super) archived: HashMap<QueueId, u64>,
     /// Why the broker may not push to the new endpoint of a wanted Subscription.
     pub(super) refused_endpoints: HashMap<ObjectName, String>,
     /// Why the engine version in force cannot take the settings of a wanted queue, by its name.
     pub(super) too_new: HashMap<Box<str>, ServiceError>,
+    /// Why it takes no archive.
+    pub(super) archives_too_new: Option<ServiceError>,
     pub(super) account: AccountId,
 }
 
@@ -71,6 +75,13 @@ impl Declarations<'_> {
                 checked => checked?,
             }
         }
+        let (ids, archives): (Vec<_>, Vec<_>) =
+            topics.iter().filter_map(|topic| Some((topic.id, topic.archive_queue()?.clone()))).unzip();
+        let archived = ids.into_iter().zip(self.counts_of(&archives).await?.iter().map(stored)).collect();
+        let archives_too_new = match self.core.topics.check_archives_in_force().await {
+            Err(error @ ServiceError::EngineWaits(_)) => Some(error),
+            checked => checked.map(|()| None)?,
+        };
         Ok(Present {
             queues,
             counts,
@@ -78,8 +89,10 @@ impl Declarations<'_> {
             topics,
             subscriptions,
             copies,
+            archived,
             refused_endpoints,
             too_new,
+            archives_too_new,
             account: self.cluster().account(),
         })
     }

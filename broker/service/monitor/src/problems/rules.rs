@@ -14,6 +14,8 @@ use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_queues::claims::FalseClaim;
 
+use super::replays::waits_behind_replay;
+
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
@@ -24,10 +26,12 @@ const LOSS_SHOWN_MS: u64 = 7 * DAY_MS;
 /// A missed tick stays listed for a day, so that one at night is seen in the morning.
 const MISS_SHOWN_MS: u64 = DAY_MS;
 
-/// A queue, topic or subscription that held messages when it was deleted.
+/// A queue, topic, archive or subscription that held messages when it was deleted.
 #[derive(Clone, Debug)]
 pub(super) struct Deleted {
     pub(super) subject: Subject,
+    /// Whether it was the archive of `subject`.
+    pub(super) is_archive: bool,
     pub(super) messages: u64,
     pub(super) at_ms: u64,
     /// Whether the trash still has some of the messages.
@@ -161,6 +165,8 @@ impl Findings {
         } else if let Some(age_ms @ BACKLOG_AGE_MAX_MS..) = status.oldest_age_ms {
             let (cause, remedy) = if status.paused {
                 ("the subscription is paused", "Resume it.")
+            } else if waits_behind_replay(status) {
+                ("they follow a replay", "Let its target take messages faster, or stop the replay.")
             } else {
                 ("its target is behind", "Let its target take messages faster.")
             };
@@ -185,6 +191,9 @@ impl Findings {
             let summary = format!("The filter of {name} matched 0 of {}.", count(status.filtered, "message"));
             let remedy = format!("Try one with `cmq test-filter {name}`.");
             self.add(ProblemKind::FilterMatchesNothing, name, status.filtered, summary, remedy);
+        }
+        if let Some(replay) = &status.replay {
+            self.check_replay(name, replay);
         }
     }
 
@@ -292,10 +301,11 @@ impl Findings {
     }
 
     pub(super) fn check_deleted<'a>(&mut self, all: impl Iterator<Item = &'a Deleted>) {
-        for Deleted { subject, messages, at_ms, can_be_undone } in all {
+        for Deleted { subject, is_archive, messages, at_ms, can_be_undone } in all {
             if self.since(*at_ms) < LOSS_SHOWN_MS {
                 let (ago, messages) = (duration(self.since(*at_ms)), count(*messages, "message"));
-                let summary = format!("{subject} was deleted {ago} ago, with {messages} in it.");
+                let part = if *is_archive { "The archive of " } else { "" };
+                let summary = format!("{part}{subject} was deleted {ago} ago, with {messages} in it.");
                 let remedy = match can_be_undone {
                     true => {
                         "If that was a mistake, bring them back with `cmq undo`; `cmq trash` shows until when."

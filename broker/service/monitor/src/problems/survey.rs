@@ -237,6 +237,7 @@ async fn survey_deleted(core: &MonitorCore) -> Result<(BTreeMap<QueueId, Deleted
             id,
             Deleted {
                 subject,
+                is_archive: name.starts_with("archive:"),
                 messages: queue.messages,
                 at_ms: queue.at_ms,
                 can_be_undone: kept.contains(&id),

@@ -1,6 +1,7 @@
 //! Which states are problems.
 
 mod limits;
+mod replays;
 mod sources;
 
 use cmq_admin::problems::{ListedProblem, ProblemKind, ProblemList, Subject, of_cluster};

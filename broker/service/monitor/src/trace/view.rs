@@ -41,12 +41,14 @@ impl View {
         let mut entries =
             BTreeMap::from_iter(store.subjects().iter().map(|(id, it)| (*id, it.entry.clone())));
         entries.extend(existing.into_iter().map(|entry| (entry.id, entry)));
-        // The records of a topic name all its publishers, so a right to use it is not enough.
+        // The records of a topic name all its publishers, so a right to use it is not enough. An archive holds no message that is on
+        // its way, and would use up the looks of a search.
         let is_visible = |entry: &&Arc<QueueEntry>| {
             let owned = entry.parks_for().and_then(|id| entries.get(&id)).unwrap_or(entry);
             let tenant = owned.namespace().or_else(|| subscriber_namespace(&owned.labels));
             let scope = monitor.caller.directory.scope();
             !entry.is_fence()
+                && entry.archives_for().is_none()
                 && scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == tenant))
         };
         let visible = entries.values().filter(is_visible).map(|entry| entry.id).collect();

@@ -55,6 +55,7 @@ impl Charge {
             Role::Queue => (Resource::Queues, 0),
             Role::Topic(settings) => (Resource::Topics, settings.0.len()),
             Role::Subscription { settings, .. } => (Resource::Subscriptions, settings.0.len()),
+            Role::Archive { .. } => return Self { tenant: None, amounts: Amounts::default() },
         };
         Self::new(
             entry.tenant().or_else(|| subscriber_namespace(&entry.labels)),
@@ -166,7 +167,7 @@ impl Drop for Reservation<'_> {
 
 impl Tally {
     fn put(&mut self, entry: &QueueEntry) {
-        if entry.is_fence() || entry.parks_for().is_some() {
+        if entry.is_fence() || entry.parks_for().is_some() || entry.archives_for().is_some() {
             return;
         }
         self.remove(key(entry));

@@ -65,6 +65,7 @@ pub fn topic_settings(topic: &DeclaredTopic) -> TopicSettings {
         max_message_bytes: topic.max_message_bytes.unwrap_or(defaults.max_message_bytes),
         publishers: topic.publishers.clone(),
         subscribers: topic.subscribers.clone(),
+        archive: topic.archive,
         ..defaults
     }
 }

@@ -72,6 +72,9 @@ impl Declaration<'_> {
             }
             dropped += stranded;
         }
+        if policy != SubscriptionDeletion::Delete {
+            self.check_archive_is_empty(&topic).await?;
+        }
         committed(self.topics.core.remove_topic(&topic, IfSubscribed::Unsubscribe).await?)?;
         self.topics.core.queues.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
         Ok(Withdrawn::Gone { dropped })

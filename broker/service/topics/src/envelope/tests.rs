@@ -19,6 +19,7 @@ const NOTIFICATION: Notification<'static> = Notification {
     message: "\"é\"\n",
     timestamp_ms: 1_772_357_400_050,
     attributes: &[],
+    is_replayed: false,
 };
 const CONFIRMATION: Confirmation<'static> = Confirmation {
     kind: ConfirmationKind::Subscribe,
@@ -63,6 +64,9 @@ fn an_envelope_has_only_the_members_that_are_set() {
     expected["Subject"] = json!("s");
     expected["MessageAttributes"] = json!({"k": {"Type": "Binary", "Value": "AAH/"}});
     assert_eq!(parse(&full.render(BASE, "arn:1", None)), expected);
+
+    expected["Replayed"] = json!(true);
+    assert_eq!(parse(&Notification { is_replayed: true, ..full }.render(BASE, "arn:1", None)), expected);
 }
 
 #[test]

@@ -17,6 +17,7 @@ use crate::{MessageOrder, Selection, Triage, TriageCore};
 
 const BACKUPS: &str = "Backups keep the messages that they have, until you delete them.";
 const CONSUMERS: &str = "Consumers and endpoints that have received a message may still have it.";
+const REPLAYS: &str = "A replay can deliver them again, until the team of the topic erases them there.";
 
 /// Which places are listed.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +26,8 @@ pub enum PlaceFilter<'a> {
     All,
     /// Those of the queues that have or had this name.
     Queue(&'a str),
+    /// The topic with this name, and its archive.
+    Topic(&'a str),
     /// Those of the subscriptions that are or were `TOPIC/NAME`, or are `TOPIC/ALIAS`.
     Subscription(&'a str),
     /// Those of one namespace.
@@ -32,7 +35,7 @@ pub enum PlaceFilter<'a> {
 }
 
 impl Triage<'_> {
-    /// The places that hold messages. None: the caller sees no such queue or subscription, not even in the trash.
+    /// The places that hold messages. None: the caller sees no such queue, topic or subscription, not even in the trash.
     ///
     /// # Errors
     /// The broker cannot take the call now.
@@ -42,14 +45,14 @@ impl Triage<'_> {
         let mut holders = self.live_holders();
         holders.extend(trashed);
         holders.retain(|holder| self.passes(holder, filter));
-        if holders.is_empty() && matches!(filter, PlaceFilter::Queue(_) | PlaceFilter::Subscription(_)) {
+        if holders.is_empty() && !matches!(filter, PlaceFilter::All | PlaceFilter::Namespace(_)) {
             return Ok(None);
         }
         // Dead letters flow to the end of their chain.
         let hops = |holder: &Holder| self.core.dead_letter_chain(holder.queue.clone()).count();
         holders.sort_by_cached_key(|holder| (Reverse(hops(holder)), holder.name(), holder.epoch()));
         let queues = Vec::from_iter(holders.iter().map(|holder| holder.queue.clone()));
-        let (mut places, mut is_settled) = (Vec::new(), true);
+        let (mut places, mut is_settled) = (Vec::new(), !self.core.may_replay_erased(&holders).await?);
         for (holder, held) in holders.iter().zip(self.core.cluster.replica.holdings(&queues).await?) {
             let entry = holder.trashed.as_ref().map(|trashed| &trashed.entry);
             is_settled &=
@@ -95,6 +98,9 @@ impl Triage<'_> {
             PlaceFilter::All => true,
             PlaceFilter::Namespace(namespace) => holder.namespace() == Some(namespace),
             PlaceFilter::Queue(name) => holder.queue.role == Role::Queue && &*holder.queue.name == name,
+            PlaceFilter::Topic(name) => {
+                matches!(holder.queue.role, Role::Topic(_) | Role::Archive { .. }) && holder.name() == name
+            }
             PlaceFilter::Subscription(wanted) => {
                 let name = holder.name();
                 matches!(holder.queue.role, Role::Subscription { .. })
@@ -103,7 +109,7 @@ impl Triage<'_> {
         }
     }
 
-    /// Of other teams' subscriptions it tells only the number.
+    /// Of other teams' subscriptions and archives it tells only the number.
     fn unreachable(self, holders: &[Holder]) -> Vec<String> {
         let listed: HashSet<_> = holders.iter().map(|holder| holder.queue.id).collect();
         let mut foreign = self.core.topics.index.subscriptions();
@@ -119,7 +125,14 @@ impl Triage<'_> {
                 "{many} subscriptions of other teams to these topics keep their copies. Ask those teams."
             )),
         };
-        [BACKUPS.to_owned(), CONSUMERS.to_owned()].into_iter().chain(subscriptions).collect()
+        let archives = match self.core.unlisted_archives(&listed) {
+            0 => None,
+            1 => Some(format!("The archive of 1 topic that delivers here keeps its messages. {REPLAYS}")),
+            many => Some(format!(
+                "The archives of {many} topics that deliver here keep their messages. {REPLAYS}"
+            )),
+        };
+        [BACKUPS.to_owned(), CONSUMERS.to_owned()].into_iter().chain(subscriptions).chain(archives).collect()
     }
 }
 

@@ -15,6 +15,7 @@ use crate::{Selection, Triage, TriageCore};
 
 const CHANGED: &str =
     "Its delay or its visibility timeout has ended meanwhile, or a consumer has received it again.";
+const ONLY_ERASE: &str = "archived messages cannot be deleted or moved: erase them to remove them, or replay them to deliver them again";
 
 /// What a step does to the messages that it finds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +71,9 @@ impl Triage<'_> {
         action: &Action,
         mut selection: Selection,
     ) -> Result<Stepped, TriageError> {
+        if place.id.kind == PlaceKind::Archive && !matches!(action, Action::Count | Action::Erase) {
+            return Err(TriageError::NoWay(ONLY_ERASE));
+        }
         let needs_takes = *action == Action::Erase || *action != Action::Count && place.id.is_removed();
         if needs_takes && !self.core.cluster.has_takes().await? {
             return Err(TriageError::UpgradeUnfinished);
@@ -116,20 +120,21 @@ impl Triage<'_> {
 }
 
 impl Place {
-    /// A dispatcher may have received the message since the walk saw it, unless its subscription is paused.
+    /// A dispatcher may have received the message since the walk saw it, unless its subscription is paused. A replay may have read it.
     fn may_be_dispatching(&self, seen: &SeenMessage) -> bool {
         let is_paused = self.holder.subscription.as_ref().is_some_and(|it| it.settings.is_paused);
-        matches!(self.id.kind, PlaceKind::Topic | PlaceKind::Backlog)
+        matches!(self.id.kind, PlaceKind::Topic | PlaceKind::Archive | PlaceKind::Backlog)
             && (!is_paused || seen.view.state != MessageState::Ready)
     }
 }
 
 impl TriageCore {
-    /// Spares what came after the horizon. But the broker copies an earlier publish at any time, and an erase must find these copies.
+    /// Spares what came after the horizon. But the broker copies or archives an earlier publish at any time, and an erase must find these copies.
     fn end_at(&self, horizon: Horizon, place: &Place, action: &Action, selection: &mut Selection) {
         let (query, queue) = (&mut selection.query, &place.holder.queue);
+        let has_only_copies = matches!(queue.role, Role::Subscription { .. } | Role::Archive { .. });
         match action {
-            Action::Count | Action::Erase if matches!(queue.role, Role::Subscription { .. }) => return,
+            Action::Count | Action::Erase if has_only_copies => return,
             Action::Count | Action::Erase => query.finds_late_copies = self.may_have_copies(queue),
             // A message that has moved and failed again has its old address, but a new send time.
             Action::Move(_) => {

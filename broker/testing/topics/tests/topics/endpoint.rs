@@ -78,7 +78,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, subscriber: Subscriber) {
     cluster.endpoints.set(subscriber.name, ("is well", WELL));
 }
 
-async fn pause(cluster: &Cluster, subscriber: Subscriber, is_paused: bool) {
+pub(crate) async fn pause(cluster: &Cluster, subscriber: Subscriber, is_paused: bool) {
     let (topic, key) = (subscriber.topic.name(), SubscriptionKey::Name(subscriber.name));
     let update = async |service: cmq_service::Service| {
         let update = service.topics().update_subscription(&topic, key, |settings, _| {

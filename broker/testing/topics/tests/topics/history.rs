@@ -6,6 +6,7 @@ use cmq_cluster::types::MessageId;
 use tokio::time::Instant;
 
 use crate::plan::Topic;
+use crate::replays::rules::Step;
 
 /// The lowest size limit that a queue can have. Some messages exceed it.
 pub(crate) const SMALL_BYTES: u32 = 1_024;
@@ -70,6 +71,8 @@ pub(crate) enum Event {
     Recreated(&'static str),
     /// What the status of the subscription counts at the end.
     Dropped(&'static str, u64),
+    /// A subscriber of this topic has taken a step towards a replay, or through it.
+    Replayer(&'static str, Topic, Step),
     /// Who did what, for the reader of a replay.
     Note(&'static str, &'static str),
 }

@@ -1,6 +1,6 @@
 //! Topics in the simulator: the production service, dispatchers and push loop on tokio's paused clock, over real drivers with the disk
-//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `backups`, `bounds`, `expiry`, `schedules`
-//! and `trash` have runs of their own.
+//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `backups`, `bounds`, `expiry`, `replays`,
+//! `schedules` and `trash` have runs of their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
@@ -18,6 +18,7 @@ mod process;
 mod publisher;
 mod put_back;
 mod queue;
+mod replays;
 mod run;
 mod schedules;
 mod slow_disk;
@@ -60,7 +61,7 @@ fn campaign(seeds: Range<u64>) -> BTreeSet<&'static str> {
     let findings = findings.into_inner().unwrap().join("\n");
     assert!(
         findings.is_empty(),
-        "{findings}\nreplay one: CMQ_TEST_SEED=N cargo test -p cmq-topic-sim replay -- --nocapture"
+        "{findings}\nreplay one: CMQ_TEST_SEED=N cargo test -p cmq-topic-sim a_replay_is_exact -- --nocapture"
     );
     noted.into_inner().unwrap()
 }

@@ -130,7 +130,7 @@ async fn await_raise(cluster: Arc<Cluster>) {
     cluster.history.add(Event::Raised);
 }
 
-async fn create_topic(cluster: &Cluster, topic: Topic) {
+pub(crate) async fn create_topic(cluster: &Cluster, topic: Topic) {
     let scope = cluster.rng().choice([DeduplicationScope::Queue, DeduplicationScope::MessageGroup]);
     let fifo = scope.filter(|_| topic == Topic::Fifo);
     let settings =
@@ -145,7 +145,7 @@ async fn create_topic(cluster: &Cluster, topic: Topic) {
 }
 
 /// Makes the queues and the subscription of a subscriber, and starts its scripts.
-async fn subscribe(cluster: &Arc<Cluster>, subscriber: Subscriber) {
+pub(crate) async fn subscribe(cluster: &Arc<Cluster>, subscriber: Subscriber) {
     for depth in (0..subscriber.queues()).rev() {
         let queue = Queue::new(cluster, subscriber.queue(depth));
         queue.create(AMPLE).await;
@@ -182,7 +182,7 @@ async fn look_up(cluster: &Cluster, subscriber: &Subscriber) -> (Service, Arc<Su
 }
 
 /// Waits until nothing is on its way to a subscriber.
-async fn drain(cluster: &Arc<Cluster>, subscriber: &Subscriber) -> Verdict {
+pub(crate) async fn drain(cluster: &Arc<Cluster>, subscriber: &Subscriber) -> Verdict {
     for _ in 0..DRAIN_ROUNDS {
         let (service, subscription) = look_up(cluster, subscriber).await;
         let status = service.topics().subscription_statuses(&[subscription]).await.unwrap().remove(0);

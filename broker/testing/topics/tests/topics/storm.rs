@@ -50,6 +50,17 @@ pub(crate) async fn upgrade(cluster: &Arc<Cluster>) {
     }
 }
 
+/// Lets a broker fail at one of its next writes, and leaves all running.
+pub(crate) async fn strike(cluster: &Arc<Cluster>) {
+    let mut rng = cluster.rng();
+    let victim = rng.u64(1..=cluster.plan.nodes);
+    for _ in 0..rng.u8(..6) {
+        _ = timeout(SECOND / 2, cluster.machines[&victim].writes.notified()).await;
+    }
+    fail(cluster, victim, &mut rng).await;
+    cluster.start();
+}
+
 pub(crate) async fn fail(cluster: &Cluster, victim: NodeId, rng: &mut Rng) {
     let note = |what| cluster.history.note("the cluster", what);
     let duration = Duration::from_millis(rng.u64(100..5_000));

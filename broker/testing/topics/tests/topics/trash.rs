@@ -345,18 +345,9 @@ impl Run {
         Ok(numbers)
     }
 
-    /// Lets a broker fail at one of its next writes, while `work` goes on.
+    /// Lets a broker fail while `work` goes on.
     async fn with_fault<T>(&self, work: impl Future<Output = T>) -> T {
-        let fault = async {
-            let mut rng = self.cluster.rng();
-            let victim = rng.u64(1..=self.cluster.plan.nodes);
-            for _ in 0..rng.u8(..6) {
-                _ = tokio::time::timeout(SECOND / 2, self.cluster.machines[&victim].writes.notified()).await;
-            }
-            storm::fail(&self.cluster, victim, &mut rng).await;
-            self.cluster.start();
-        };
-        tokio::join!(work, fault).0
+        tokio::join!(work, storm::strike(&self.cluster)).0
     }
 
     async fn trash(&self) -> Trash {

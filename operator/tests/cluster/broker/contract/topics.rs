@@ -75,3 +75,39 @@ async fn withdrawals_with_a_backlog_agree() {
     }
     broker.end().await;
 }
+
+#[tokio::test]
+async fn what_needs_or_drops_an_archive_agrees() {
+    use ProblemCode::{ArchiveMissing, ConsentRequired};
+
+    let object = json!({ "namespace": "shop", "name": "events" });
+    let topic = |seconds: Option<u32>, consents: bool| {
+        let archive = seconds.map(|seconds| json!({ "retentionSeconds": seconds }));
+        json!({ "topics": [{ "object": object, "topicName": "events", "archive": archive, "mayShortenArchive": consents }] })
+    };
+    let replay = json!({ "subscriptions": [{ "object": object, "topic": object, "target": { "queue": "q" }, "replay": { "fromMs": 0 } }] });
+    let withdrawal = |list: &str, policy: &str| json!({ list: [{ "namespace": "shop", "name": "events", "deletionPolicy": policy }] });
+    let (Real { broker, client, pod }, mut simulated) = (Real::start().await, Topics::default());
+    let mut check = async |request: Value, expected: Option<ProblemCode>, archived: u64| {
+        let request: DeclareTopicsRequest = serde_json::from_value(request).unwrap();
+        simulated.archived = archived;
+        for response in [client.declare_topics(&pod, &request).await.unwrap(), simulated.apply(&request)] {
+            assert_eq!(problems(&response), [expected], "{request:?}: {response:?}");
+        }
+    };
+    check(topic(None, false), None, 0).await;
+    check(replay.clone(), Some(ArchiveMissing), 0).await;
+    check(topic(Some(86_400), false), None, 0).await;
+    check(replay.clone(), None, 0).await;
+    check(topic(None, false), Some(ConsentRequired), 0).await;
+    check(topic(None, true), None, 0).await;
+    check(replay, None, 0).await;
+    check(withdrawal("withdrawSubscriptions", "Delete"), None, 0).await;
+
+    check(topic(Some(86_400), false), None, 0).await;
+    publish(&broker.service, "events", message("archived")).await.unwrap();
+    check(topic(Some(3_600), false), Some(ConsentRequired), 1).await;
+    check(withdrawal("withdrawTopics", "DeleteIfEmpty"), Some(ConsentRequired), 1).await;
+    check(withdrawal("withdrawTopics", "Delete"), None, 1).await;
+    broker.end().await;
+}

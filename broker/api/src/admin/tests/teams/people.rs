@@ -21,18 +21,20 @@ const ROWS: [(Option<Role>, &str); 5] = [
     ),
     (
         Some(Role::Read),
-        "listMessages getMessage listOutbox listParked getSample getTrace groupDeadLetters listPlaceMessages countMessages",
+        "listMessages getMessage listOutbox listParked getSample getTrace groupDeadLetters listPlaceMessages countMessages \
+         countReplay",
     ),
     (
         Some(Role::Operate),
         "sendMessages publishMessage receiveMessages acknowledgeMessages changeVisibility deleteMessage returnMessage replaceMessage \
          purgeQueue purgeParked rewindQueue undo startRedrive stopRedrive redriveMessage redriveSelected redriveParked \
-         redriveDeadLetters redriveCopies pauseSubscription resumeSubscription deleteMessages moveMessages makeMessagesReady",
+         redriveDeadLetters redriveCopies pauseSubscription resumeSubscription deleteMessages moveMessages makeMessagesReady \
+         startReplay stopReplay",
     ),
     (
         Some(Role::Admin),
         "eraseTrashEntry emptyTrash createQueue changeQueue deleteQueue createTopic deleteTopic subscribe unsubscribe setQueueTrace \
-         setTopicTrace applyManifests finishUpgrade advanceClock eraseMessages",
+         setTopicTrace applyManifests finishUpgrade advanceClock eraseMessages setArchive deleteArchive",
     ),
     (None, "backUp setMembers declareQueues declareTopics declareGrants handOver"),
 ];
@@ -115,6 +117,8 @@ fn line(route: &Route, team: &str, queue: &str, reference: &str) -> String {
 fn body(route: &Route) -> &'static str {
     match route.id {
         "rewindQueue" => r#"{"start": 1}"#,
+        "countReplay" => r#"{"span": {"fromMs": 0}}"#,
+        "startReplay" => r#"{"fromMs": 0}"#,
         "sendMessages" => r#"{"messages": [{"body": {"text": "a"}}]}"#,
         "testFilters" => r#"{"message": {"body": {"text": "a"}}}"#,
         "publishMessage" | "replaceMessage" => r#"{"body": {"text": "a"}}"#,

@@ -10,7 +10,7 @@ use super::dead_letters::give_up;
 use super::*;
 
 /// A broker with three shards and a manual clock.
-async fn start_on(engine: u32) -> (Broker, TempDir) {
+pub(super) async fn start_on(engine: u32) -> (Broker, TempDir) {
     let dir = TempDir::new().unwrap();
     let config = Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(3, (1, [7; 32])) };
     let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
@@ -18,12 +18,12 @@ async fn start_on(engine: u32) -> (Broker, TempDir) {
     (Broker::on(node, Console::new(Settings::default())).await, dir)
 }
 
-async fn start() -> (Broker, TempDir) {
+pub(super) async fn start() -> (Broker, TempDir) {
     start_on(*ENGINE_VERSIONS.end()).await
 }
 
 /// The id of a place, once it holds messages.
-async fn place(broker: &Broker, kind: &str, name: &str) -> String {
+pub(super) async fn place(broker: &Broker, kind: &str, name: &str) -> String {
     let find = |list: &Value| {
         let found = list["places"].as_array()?.iter().find(|it| it["kind"] == kind && it["name"] == name);
         Some(found?["id"].as_str()?.to_owned())
@@ -32,7 +32,7 @@ async fn place(broker: &Broker, kind: &str, name: &str) -> String {
 }
 
 /// All steps in one place. Returns how many messages were found, done and kept.
-async fn walk(broker: &Broker, place: &str, action: &str, mut step: Value) -> [u64; 3] {
+pub(super) async fn walk(broker: &Broker, place: &str, action: &str, mut step: Value) -> [u64; 3] {
     let mut sums = [0; 3];
     loop {
         let stepped = broker.call(&format!("POST places/{place}/{action}"), step.clone()).await;

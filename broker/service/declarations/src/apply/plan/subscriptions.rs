@@ -6,11 +6,12 @@ use std::sync::Arc;
 use cmq_admin::ApplyAction;
 use cmq_admin::names::qualify;
 use cmq_admin::topics::{DeclaredSubscription, MessageFilter, SubscriptionDeletion};
-use cmq_topics::declare::{declared_settings, lost_protections, topic_missing};
+use cmq_topics::declare::{archive_missing, declared_settings, lost_protections, topic_missing};
 use cmq_topics::omission::Guarded;
 use cmq_topics::{Subscription, SubscriptionSettings};
 use serde_json::json;
 
+use super::archives::replay_change;
 use super::topics::Homes;
 use super::{Fate, Planner, StepId, address, ours, owner_of, path};
 use crate::apply::Prune;
@@ -25,6 +26,9 @@ impl<'a> Planner<'a> {
             match (homes.get(&owner_of(&item.topic)), refusal, old) {
                 (None, ..) => self.refuse(step, topic_missing(&item.topic).message),
                 (_, Some(refusal), _) => self.refuse(step, refusal),
+                _ if self.lacks_archive(item, old.map(|old| &**old), homes) => {
+                    self.refuse(step, archive_missing(&item.topic).message);
+                }
                 (Some(Some(topic)), _, Some(old)) if topic.name == old.topic_name => {
                     self.change_subscription(step, old, item);
                 }
@@ -163,7 +167,8 @@ impl<'a> Planner<'a> {
     ) -> bool {
         let from = (old.owner.as_ref().map(path), old.deletion_policy(), old.is_draining());
         let to = (Some(path(&owner_of(&item.object))), item.deletion_policy, item.draining);
-        if from == to && old.settings == *new {
+        let replay = replay_change(old, item);
+        if from == to && old.settings == *new && replay.is_none() {
             return true;
         }
         let [from, to] = [from, to].map(
@@ -172,7 +177,7 @@ impl<'a> Planner<'a> {
         self.set_changes(
             step,
             old.owner.as_ref(),
-            [changes(&old.settings, new), changes(&from, &to)].concat(),
+            [changes(&old.settings, new), changes(&from, &to), Vec::from_iter(replay)].concat(),
         );
         let is_taken_over = old.owner != Some(owner_of(&item.object)) && !old.is_draining();
         let mut may_change = !is_taken_over

@@ -58,7 +58,7 @@ impl Planner<'_> {
             if is_in_use {
                 // The old files would not bring back the subscriptions of clients.
                 self.refuse(step, TopicError::TopicInUse(topic.name.clone()).to_string());
-            } else {
+            } else if self.may_delete_archive(step, topic) {
                 self.remove_topic(step, topic);
             }
             if self.plan.steps[step].action != ApplyAction::Delete {

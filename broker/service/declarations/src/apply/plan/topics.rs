@@ -37,6 +37,11 @@ impl<'a> Planner<'a> {
             if found.is_ok() {
                 homes.insert(owner, old);
             }
+            let too_new = self.present.archives_too_new.as_ref().filter(|_| item.archive.is_some());
+            if let Some(error) = too_new {
+                self.refuse(step, error.to_string());
+                continue;
+            }
             match found {
                 Err(problem) => self.refuse(step, problem.message),
                 Ok(Some(old)) => self.change_topic(step, old, item.clone()),
@@ -91,6 +96,7 @@ impl<'a> Planner<'a> {
         }
         self.set_changes(step, old.owner.as_ref(), changes);
         self.guard_topic(step, old, &mut item);
+        self.guard_archive(step, old, &mut item);
         self.guard_subscribers(step, old, &mut item);
 
         let (settings, new) = (&old.settings, &item);
