@@ -155,11 +155,13 @@ enum Command {
     },
     /// A tenth of a backlog is deleted, brought back and erased by the `cmq` beside the broker: time, memory, and the p99 of another queue
     Selection,
+    /// Three brokers with an archive: the rate of publishes and of a replay, the p99 of another subscriber, and memory
+    Replay,
     /// Four rates against those of --last-release
     Release,
     /// The comparisons with the floor and with --last-release, with --gate: what a change of speed must pass
     Gates,
-    /// Every scenario that has gates, except the soak and `scale`
+    /// Every scenario that has gates, except the soak, `scale`, `selection` and `replay`
     All,
 }
 
@@ -298,6 +300,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             }
         }
         Command::Selection => show(&selection::measure(bench).await?),
+        Command::Replay => show(&topics::measure_replay(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
         Command::Release => against_release(options, bench, &mut show).await?,
         Command::Gates => {

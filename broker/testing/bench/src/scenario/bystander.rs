@@ -1,6 +1,7 @@
 //! What other work costs a queue that has nothing to do with it.
 
 use std::cell::Cell;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use cmq_harness::error::Result;
@@ -10,7 +11,7 @@ use super::pairs::ONE;
 use super::{create_queue, settle};
 use crate::load::{OpenPlan, open_loop};
 use crate::stats::Latencies;
-use crate::work::Cycle;
+use crate::work::{Cycle, Work};
 
 const QUEUE: &str = "bystander";
 /// Cycles of send, receive and delete a second.
@@ -37,28 +38,36 @@ impl<'a> Bystander<'a> {
 
     /// The result of `work`, and the p99 of the cycles meanwhile.
     pub(super) async fn beside<T>(&self, work: impl Future<Output = T>) -> Result<(T, f64)> {
-        let is_done = Cell::new(false);
-        let work = async {
-            let result = work.await;
-            is_done.set(true);
-            result
-        };
-        let cycles = async {
-            let mut latencies = Latencies::default();
-            for seed in (0..).take_while(|_| !is_done.get()) {
-                let plan = OpenPlan {
-                    rate: RATE,
-                    connections: CONNECTIONS,
-                    warm_up: Duration::ZERO,
-                    window: WINDOW,
-                    seed,
-                };
-                latencies
-                    .append(open_loop(self.0.client, plan, |i| Cycle::new(QUEUE, ONE, i)).await?.latencies);
-            }
-            Result::Ok(latencies.per_mille(990))
-        };
-        let (result, p99) = tokio::join!(work, cycles);
-        Ok((result, p99?))
+        p99_beside(self.0.client, |seed| Cycle::new(QUEUE, ONE, seed), work).await
     }
+}
+
+/// The result of `work`, and the p99 in milliseconds of the cycles that `make` gives each connection meanwhile.
+pub(super) async fn p99_beside<T, W: Work + 'static>(
+    address: SocketAddr,
+    make: impl Fn(u64) -> W,
+    work: impl Future<Output = T>,
+) -> Result<(T, f64)> {
+    let is_done = Cell::new(false);
+    let work = async {
+        let result = work.await;
+        is_done.set(true);
+        result
+    };
+    let cycles = async {
+        let mut latencies = Latencies::default();
+        for seed in (0..).take_while(|_| !is_done.get()) {
+            let plan = OpenPlan {
+                rate: RATE,
+                connections: CONNECTIONS,
+                warm_up: Duration::ZERO,
+                window: WINDOW,
+                seed,
+            };
+            latencies.append(open_loop(address, plan, &make).await?.latencies);
+        }
+        Result::Ok(latencies.per_mille(990))
+    };
+    let (result, p99) = tokio::join!(work, cycles);
+    Ok((result, p99?))
 }

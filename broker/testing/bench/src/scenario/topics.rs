@@ -3,6 +3,7 @@
 mod aims;
 mod failing;
 mod push;
+mod replay;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -21,6 +22,7 @@ use crate::stats::Series;
 use crate::work::{Protocol, Send, Work};
 use crate::{cmq, rabbitmq, sqs};
 pub use aims::measure_aims;
+pub use replay::measure_replay;
 
 /// Queues of the comparison with RabbitMQ.
 const FAN_OUT: u64 = 10;

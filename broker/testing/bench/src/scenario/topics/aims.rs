@@ -55,7 +55,7 @@ pub async fn measure_aims(bench: &Bench, release: Option<&Path>) -> Result<Secti
     Ok(section)
 }
 
-fn copies(bench: &Bench) -> u64 {
+pub(super) fn copies(bench: &Bench) -> u64 {
     COPIES_PER_SECOND * bench.plan.window.as_secs().max(1)
 }
 
@@ -112,7 +112,7 @@ async fn arrival_rate<W: Work + 'static>(
     Ok(round.messages as f64 / (round.seconds + published.elapsed().as_secs_f64()))
 }
 
-/// An outbox fills while its queue is missing. The drain is timed from the first arrival, because the wait for a retry is no work.
+/// An outbox fills while its queue is missing.
 async fn outbox_drain(bench: &Bench) -> Result<Vec<(f64, f64)>> {
     let broker = start(bench, &bench.broker, "outbox-drain", &["--clock=manual"]).await?;
     let queue = create_topic(&broker, "events", 1).await?.remove(0);
@@ -122,11 +122,7 @@ async fn outbox_drain(bench: &Bench) -> Result<Vec<(f64, f64)>> {
         call(&mut Connection::open(broker.client).await?, "DeleteQueue", &delete).await?;
         bench.load(&broker, copies(bench), |seed| Publish::new("events", 1, seed)).await?;
         create_target(&broker, &queue).await?;
-        let rate = async {
-            let (first, start) = (wait_for(&broker, &queue, 1).await?, Instant::now());
-            wait_for(&broker, &queue, copies(bench)).await?;
-            Ok(copies(bench).saturating_sub(first) as f64 / start.elapsed().as_secs_f64())
-        };
+        let rate = arrivals_per_second(&broker, &queue, 0, copies(bench));
         // The advance returns only after the drain, or with `still_due` during a long one.
         tokio::join!(post(admin_port(&broker)?, "clock?advance=60s"), rate).1
     };
@@ -135,8 +131,15 @@ async fn outbox_drain(bench: &Bench) -> Result<Vec<(f64, f64)>> {
     alternate(bench.pairs, &[&broker], drain, send).await
 }
 
+/// Waits until a queue that `held` some messages has so many more. It times them from the first arrival, because a wait for it is no work.
+pub(super) async fn arrivals_per_second(broker: &Server, queue: &str, held: u64, more: u64) -> Result<f64> {
+    let (first, start) = (wait_for(broker, queue, held + 1).await?, Instant::now());
+    wait_for(broker, queue, held + more).await?;
+    Ok((held + more).saturating_sub(first) as f64 / start.elapsed().as_secs_f64())
+}
+
 /// Waits until a queue holds at least `messages`, and returns how many it holds.
-async fn wait_for(broker: &Server, queue: &str, messages: u64) -> Result<u64> {
+pub(super) async fn wait_for(broker: &Server, queue: &str, messages: u64) -> Result<u64> {
     let start = Instant::now();
     while start.elapsed() < ARRIVAL_WITHIN {
         match stored(broker, queue).await? {
@@ -151,7 +154,7 @@ async fn wait_for(broker: &Server, queue: &str, messages: u64) -> Result<u64> {
 }
 
 /// Publishes to a message group of its own, each time with a new deduplication id.
-struct FifoPublish {
+pub(super) struct FifoPublish {
     /// Ends with the id.
     request: Vec<u8>,
 }
@@ -159,7 +162,7 @@ struct FifoPublish {
 impl FifoPublish {
     const ID_BYTES: usize = 16;
 
-    fn new(topic: &str, seed: u64) -> Self {
+    pub(super) fn new(topic: &str, seed: u64) -> Self {
         let parameters = [
             ("TopicArn", &*sns::topic_arn(topic)),
             ("Message", &*cmq::body(ONE.bytes, seed)),
