@@ -1,10 +1,11 @@
 """The archive of a topic, and `cmq replay`."""
 
 import json
+import subprocess
 from pathlib import Path
 
 import pytest
-from support import NEGATIVE, Broker, at_terminal, until
+from support import BROKER, NEGATIVE, Broker, at_terminal, until
 
 ALICE, BOB = "alice@example.com", "bob@example.com"
 
@@ -52,6 +53,26 @@ def test_a_new_subscription_starts_from_a_time_and_keeps_the_order(broker):
     broker.cmq("replay", "news.fifo/mails")
     until(lambda: broker.backlog("mails.fifo") == 4)
     assert broker.bodies("mails.fifo") == ["1", "2", "3", "4"]
+
+
+@pytest.mark.parametrize("suffix", ["", ".fifo"])
+def test_a_restored_backup_has_the_archive_and_goes_on_with_its_replay(broker, start, suffix):
+    topic, queue = f"news{suffix}", f"mails{suffix}"
+    fill(broker, topic, "1", "2", "3")
+    subscribe(broker, topic, queue, "--name=mails")
+    broker.cmq("subscription", "pause", f"{topic}/mails")
+    broker.cmq("replay", f"{topic}/mails", "--since=1h", "--no-wait", "--yes")
+    broker.cmq("backup", "--to=saved")
+    subprocess.check_call([BROKER, "restore", "--from=saved", "--data-dir=restored"])
+
+    restored = start("--data-dir=restored").ready()
+    order = ["--group=g", "--deduplication-id=4"] if suffix else []
+    restored.cmq("subscription", "resume", f"{topic}/mails")
+    restored.cmq("replay", f"{topic}/mails")
+    restored.cmq("publish", topic, "4", *order)
+    until(lambda: restored.backlog(queue) == 4 and archived(restored, topic) == 4)
+    restored.cmq("replay", f"{topic}/mails", "--since=1h", "--yes")
+    assert restored.bodies(queue) == ["1", "2", "3", "4"] * 2
 
 
 def test_a_replay_that_waits_is_shown_and_can_be_stopped(broker):
