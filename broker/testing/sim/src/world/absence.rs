@@ -1,5 +1,6 @@
 //! One node is away for 10 seconds: the others serve meanwhile, and it catches up without a snapshot.
 
+use cmq_engine::command::StaleHandle;
 use cmq_replication::leadership::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
 use cmq_replication::requests::forwarder::CALL_WITHIN_MS;
 use cmq_replication::{NodeId, Reply};
@@ -7,7 +8,7 @@ use cmq_replication::{NodeId, Reply};
 use super::{Phase, World};
 use crate::disk::Loss;
 use crate::finding::{Finding, Verdict};
-use crate::history::{Action, OperationId};
+use crate::history::{Action, Operation, OperationId, Overtaken};
 use crate::tally::{Blow, Sight};
 
 const AWAY_US: u64 = 10_000_000;
@@ -99,20 +100,32 @@ impl World {
         split_votes * SPLIT_VOTE_US + u64::from(may_be_deaf) * DEAF_US
     }
 
+    /// Whether a delete that accepts stale handles has named a message of a receive's queue since that receive began.
+    fn meets_late_delete(&self, receive: &Operation) -> bool {
+        let Action::Receive { queue, .. } = receive.action else { return false };
+        let queue = self.history.queues[queue].id;
+        self.history.operations.iter().any(|other| {
+            let Action::Delete { handles, stale: StaleHandle::Accept, .. } = &other.action else {
+                return false;
+            };
+            (other.reply.is_none() || other.answered_us >= receive.asked_us)
+                && handles.iter().any(|handle| Some(handle.id.queue.queue) == queue)
+        })
+    }
+
     /// The nodes that are not away answer in time, and for certain.
     pub(super) fn check_served(&mut self, node: NodeId, id: OperationId, reply: &Reply) {
+        let read_ended_us = self.node(node).process().map_or(0, |process| process.read_ended_us);
         let Some(Absent { node: absent, since_us, ref terms }) = self.absent else { return };
         let operation = self.history.operation(id);
         let wait_ms = if let Action::Receive { wait_ms, .. } = operation.action { wait_ms } else { 0 };
         let took_ms = (self.now_us - operation.asked_us) / 1_000;
-        // At a witness, others may have finished some of the messages before their bodies came.
+        // Others may have finished some of the messages before their bodies came: from a holder to a witness, or from a cold read.
+        let is_of_witness = |one: &Overtaken| one.witness == node && one.told_us >= operation.asked_us;
         let may_be_overtaken = matches!(operation.action, Action::Receive { max: 2.., .. })
             && took_ms < CALL_WITHIN_MS
-            && self
-                .history
-                .overtaken
-                .iter()
-                .any(|one| one.witness == node && one.told_us >= operation.asked_us);
+            && (self.history.overtaken.iter().any(is_of_witness)
+                || read_ended_us >= operation.asked_us && self.meets_late_delete(operation));
         let has_failed = took_ms > wait_ms + CALL_WITHIN_MS
             || *reply == Reply::NoLeader
             || *reply == Reply::Unknown && !may_be_overtaken;

@@ -35,6 +35,8 @@ pub(super) struct Process {
     pub(super) inbox: Vec<Input<OperationId>>,
     /// Cold reads, each with the time of its end.
     pub(super) reads: Vec<(u64, ColdRead)>,
+    /// When its latest cold read ended.
+    pub(super) read_ended_us: u64,
     /// The newest batch that its disk has completed.
     pub(super) completed: u64,
     /// Batches that are written and wait for an earlier one, and whether each is synced.

@@ -62,6 +62,7 @@ impl World {
                     driver,
                     inbox: Vec::new(),
                     reads: Vec::new(),
+                    read_ended_us: 0,
                     completed: last_batch,
                     written: BTreeMap::new(),
                     meter: Meter::default(),

@@ -34,7 +34,7 @@ impl World {
         let Some(process) = self.node(id).process() else { return };
         let over = Vec::from_iter(process.reads.extract_if(.., |(end_us, _)| *end_us <= now_us));
         let end = |(_, mut read): (u64, ColdRead)| {
-            process.idle_turns = 0;
+            (process.idle_turns, process.read_ended_us) = (0, now_us);
             read.run(&*disk);
             process.driver.end_read(read, surroundings)
         };
