@@ -65,3 +65,18 @@ def test_archive_search_and_replay(start: Callable[..., Broker], console: Consol
     console.confirm("Stop replay")
     expect(console.rows.first).not_to_contain_text("Replay failed")
     wait_until(lambda: all(it["kind"] != "replay_failed" for it in broker.call("GET", "problems")["problems"]))
+
+
+def test_one_call_deletes_a_topic_with_its_archive(start: Callable[..., Broker], console: Console) -> None:
+    broker = start()
+    broker.call("PUT", "topics/news", archive={"retentionSeconds": 3600})
+    broker.call("POST", "topics/news/messages", body={"text": "apple"})
+    deletions: list[str] = []
+    console.page.on("request", lambda it: deletions.append(it.url) if it.method == "DELETE" else None)
+    console.open(broker, "topics/news")
+    console.click("Delete topic")
+    expect(console.dialog).to_contain_text("Its archive, with 1 message")
+    console.field("Type news to confirm").fill("news")
+    console.confirm("Delete")
+    wait_until(lambda: broker.call("GET", "topics")["topics"] == [])
+    assert [url.rpartition("/")[2] for url in deletions] == ["news?force=false&archive=delete"]

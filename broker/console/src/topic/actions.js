@@ -51,8 +51,9 @@ export function openDeleteTopic(broker, { name, subscriptions, archived }) {
         ${confirmationField(name)}`,
     async run(values) {
       checkConfirmation(name, values);
-      if (archived) await change("DELETE", withQuery(path`topics/${name}/archive`, { force: true }));
-      await change("DELETE", withQuery(path`topics/${name}`, { force: subscriptions > 0 }));
+      // The broker keeps messages that were archived while the dialog named none.
+      const archive = archived && (archived.messages > 0 ? "delete" : "delete_if_empty");
+      await change("DELETE", withQuery(path`topics/${name}`, { force: subscriptions > 0, archive }));
       location.hash = "#/topics";
       return `Deleted ${name}.`;
     },

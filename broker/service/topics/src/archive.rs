@@ -68,6 +68,12 @@ impl TopicCore {
         Some(ArchiveStatus { messages: stored(counts), bytes: counts.bytes, beginning_ms })
     }
 
+    /// Whether a topic has an archive with messages.
+    pub(crate) async fn has_archived(&self, topic: &Topic) -> Result<bool, TopicError> {
+        let Some(archive) = topic.archive_queue().map(|queue| queue.id) else { return Ok(false) };
+        Ok(self.backlogs(&[archive]).await?.messages(archive) > 0)
+    }
+
     /// Refuses an archive while members of an older release, which could not read it, may still be in the cluster.
     pub async fn check_archives_in_force(&self) -> Result<(), ServiceError> {
         let is_in_force = self.cluster.replica.catalogue_has_reached(ARCHIVES_SINCE).await?;

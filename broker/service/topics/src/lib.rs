@@ -125,7 +125,7 @@ pub use index::Index;
 pub use job::Job;
 pub use job::PushSettings;
 pub use labels::ENDPOINT_USER;
-pub use manage::IfSubscribed;
+pub use manage::{IfArchived, IfSubscribed};
 pub use memory::DISPATCH_BYTES_MAX;
 pub use outbox::{DELIVER_WITHIN, Leased, Outbox};
 pub use policy::with_backlog_policy;

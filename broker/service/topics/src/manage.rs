@@ -39,6 +39,17 @@ pub enum IfSubscribed {
     Unsubscribe,
 }
 
+/// What a deletion does if the topic has an archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfArchived {
+    /// The topic stays.
+    Refuse,
+    /// The topic stays if the archive has messages when the deletion begins.
+    DeleteIfEmpty,
+    /// The archive goes with it.
+    Delete,
+}
+
 /// What became of a compare-and-set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
@@ -169,10 +180,28 @@ impl<'a> Topics<'a> {
     /// # Errors
     /// Topic missing, declared, in use or with an archive, or the broker cannot take the call now.
     pub async fn delete_topic(self, name: &str, if_subscribed: IfSubscribed) -> Result<(), TopicError> {
+        self.delete_topic_with(name, if_subscribed, IfArchived::Refuse).await
+    }
+
+    /// As [`Topics::delete_topic`], but `if_archived` may let the archive go. The command that deletes the topic deletes that too.
+    ///
+    /// # Errors
+    /// Those of [`Topics::delete_topic`].
+    pub async fn delete_topic_with(
+        self,
+        name: &str,
+        if_subscribed: IfSubscribed,
+        if_archived: IfArchived,
+    ) -> Result<(), TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
             self.check_may_change_topic(&topic)?;
-            if topic.settings.archive.is_some() {
+            let keeps_archive = match if_archived {
+                IfArchived::Refuse => topic.settings.archive.is_some(),
+                IfArchived::DeleteIfEmpty => self.core.has_archived(&topic).await?,
+                IfArchived::Delete => false,
+            };
+            if keeps_archive {
                 return Err(TopicError::HasArchive(name.into()));
             }
             if self.core.remove_topic(&topic, if_subscribed).await? == Commit::Done {

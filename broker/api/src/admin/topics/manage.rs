@@ -5,16 +5,21 @@ use cmq_admin::topics::{ListedTopic, MessageFilter, SubscriptionDeletion, Subscr
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
 use cmq_topics::{
-    DeduplicationScope, Dialect, Format, IfSubscribed, Retry, SubscriptionKey, SubscriptionSettings, Target,
-    TopicError, TopicSettings, admin_api_labels, with_replay,
+    DeduplicationScope, Dialect, Format, IfArchived, IfSubscribed, Retry, SubscriptionKey,
+    SubscriptionSettings, Target, TopicError, TopicSettings, admin_api_labels, with_replay,
 };
 use hyper::StatusCode;
 
 use crate::admin::frame::Need::Change;
 use crate::admin::frame::{ApiError, Call, Parameter, Route, Values};
 
-const FORCE: &[Parameter] =
-    &[Parameter::new("force", Values::Flag, "Also deletes subscriptions and undelivered copies.")];
+const FORCE: Parameter =
+    Parameter::new("force", Values::Flag, "Also deletes subscriptions and undelivered copies.");
+const ARCHIVE: Parameter = Parameter::new(
+    "archive",
+    Values::OneOf(&["refuse", "delete_if_empty", "delete"]),
+    "What the call does if the topic has an archive. No undo brings an archive back.",
+);
 
 const SUBSCRIPTION_FORM: &str =
     r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue", "replay"}"#;
@@ -24,9 +29,9 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
         Route::new("PUT /topics/{topic}", "createTopic", Change, create)
             .optional_body::<NewTopic>()
             .about("Create a topic, as a client would."),
-        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, delete).query(FORCE).about(
-            "Delete a topic that no object declares. If it has an archive, call `deleteArchive` first.",
-        ),
+        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, delete)
+            .query(&[FORCE, ARCHIVE])
+            .about("Delete a topic that no object declares. A refused call leaves its archive as it is."),
         Route::new("PUT /topics/{topic}/subscriptions/{name}", "subscribe", Change, subscribe)
             .large_body::<NewSubscription>()
             .about(
@@ -34,7 +39,7 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
                  be a queue, and the subscription can have no filter.",
             ),
         Route::new("DELETE /topics/{topic}/subscriptions/{name}", "unsubscribe", Change, unsubscribe)
-            .query(FORCE)
+            .query(&[FORCE])
             .about("Delete a subscription that no object declares."),
         Route::new(
             "POST /topics/{topic}/subscriptions/{name}/pause",
@@ -68,7 +73,18 @@ async fn create(call: Call) -> Result<ListedTopic, ApiError> {
 async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let if_subscribed =
         if call.query.flag("force") { IfSubscribed::Unsubscribe } else { IfSubscribed::Refuse };
-    call.service()?.topics().delete_topic(call.path("topic"), if_subscribed).await?;
+    let (if_archived, obstacle) = match call.query.get("archive") {
+        Some("delete") => (IfArchived::Delete, ""),
+        Some("delete_if_empty") => (IfArchived::DeleteIfEmpty, " with messages"),
+        _ => (IfArchived::Refuse, ""),
+    };
+    let deletion =
+        call.service()?.topics().delete_topic_with(call.path("topic"), if_subscribed, if_archived).await;
+    if let Err(TopicError::HasArchive(name)) = &deletion {
+        let message = format!("topic {name} has an archive{obstacle}; archive=delete deletes it for good");
+        return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
+    }
+    deletion?;
     Ok(Deleted { deleted: call.path("topic").into() })
 }
 

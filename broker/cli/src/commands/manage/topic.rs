@@ -155,12 +155,9 @@ async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Term
         count(messages, "undelivered message"),
         trash::undo_notice(&client, messages, erases).await?,
     ))?;
-    if present.archive.is_some() {
-        // Without `force`, the broker keeps messages that were archived while the question named none.
-        let path = Path::new(["topics", &name, "archive"]).with("force", archived > 0);
-        client.call::<TopicRow>(Method::DELETE, &path).await?;
-    }
-    let path = Path::new(["topics", &name]).with("force", !all.is_empty());
+    // The broker keeps messages that were archived while the question named none.
+    let consent = present.archive.map(|_| if archived > 0 { "delete" } else { "delete_if_empty" });
+    let path = Path::new(["topics", &name]).with("force", !all.is_empty()).with_optional("archive", consent);
     let deleted: Deleted = client.call(Method::DELETE, &path).await?;
     if erases {
         let is_own = |item: &trash::Item| {

@@ -8,7 +8,7 @@ use cmq_engine::catalogue::Labels;
 use super::Declaration;
 use crate::labels::DECLARED_REPLAY;
 use crate::omission::Guarded;
-use crate::{Subscription, Topic, TopicError, with_replay};
+use crate::{Subscription, Topic, with_replay};
 
 impl Subscription {
     /// The span that a declaration may name without ordering a replay. For one that a client made, that of its latest replay.
@@ -60,8 +60,7 @@ pub(super) fn check_keeps_archive(old: &Topic, wanted: &DeclaredTopic) -> Result
 impl Declaration<'_> {
     /// Keeps a topic whose archive has messages from being withdrawn.
     pub(super) async fn check_archive_is_empty(&self, topic: &Topic) -> Result<(), Problem> {
-        let Some(archive) = topic.archive_queue().map(|queue| queue.id) else { return Ok(()) };
-        if self.topics.core.backlogs(&[archive]).await.map_err(TopicError::from)?.messages(archive) == 0 {
+        if !self.topics.core.has_archived(topic).await? {
             return Ok(());
         }
         let message = format!(

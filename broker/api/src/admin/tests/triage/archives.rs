@@ -56,6 +56,30 @@ async fn an_archive_with_messages_shrinks_or_goes_only_with_consent() {
 }
 
 #[tokio::test]
+async fn a_topic_and_its_archive_go_together_or_not_at_all() {
+    let broker = Broker::start(1, true).await;
+    create_topic(&broker, "t").await;
+    queue(&broker.service, "q", 10).await;
+    subscribe(&broker.service, "t", "q", |_| ()).await;
+    publish(&broker.service, "t", message("kept")).await.unwrap();
+    for query in ["archive=delete", "force=true&archive=refuse", "force=true&archive=delete_if_empty"] {
+        assert_eq!(
+            broker.refused("DELETE", &format!("topics/t?{query}"), BY).await,
+            "409 refused",
+            "{query}"
+        );
+        assert_eq!(broker.get("topics/t").await["archived"]["messages"], 1, "{query}");
+    }
+    act(&broker, "DELETE topics/t?force=true&archive=delete").await;
+
+    create_topic(&broker, "t").await;
+    assert_eq!(broker.get("topics/t").await["archived"]["messages"], 0);
+    assert_eq!(broker.refused("DELETE", "topics/t?force=true", BY).await, "409 refused");
+    act(&broker, "DELETE topics/t?archive=delete_if_empty").await;
+    broker.end().await;
+}
+
+#[tokio::test]
 async fn an_archive_waits_for_the_end_of_an_upgrade() {
     let (broker, _dir) = start_on(SERVED_SINCE).await;
     act(&broker, "PUT topics/t").await;
