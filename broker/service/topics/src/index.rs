@@ -31,7 +31,7 @@ struct Tables {
     subscriptions: BTreeMap<QueueId, Arc<Subscription>>,
     parked_queues: HashSet<QueueId>,
     /// The topic of each archive.
-    archives: HashMap<QueueId, QueueId>,
+    archives: BTreeMap<QueueId, QueueId>,
     barrier: Option<Arc<QueueEntry>>,
     topic_ids: BTreeMap<String, QueueId>,
     /// By the topic's id and their name.
@@ -188,6 +188,12 @@ impl Index {
     pub fn topics(&self) -> Vec<Arc<Topic>> {
         let tables = self.read();
         tables.topic_ids.values().filter_map(|id| tables.topics.get(id)).cloned().collect()
+    }
+
+    /// The topics that have an archive, in the order of the archives' ids. The others cost nothing.
+    pub fn topics_with_archive(&self) -> Vec<Arc<Topic>> {
+        let tables = self.read();
+        tables.archives.values().filter_map(|id| tables.topics.get(id)).cloned().collect()
     }
 
     pub(crate) fn topic_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Topic>> {

@@ -1,7 +1,7 @@
 //! Creating, changing and deleting by clients.
 
 use cmq_admin::DeduplicationScope;
-use cmq_admin::topics::{HttpTarget, MessageFilter, Retry, Target};
+use cmq_admin::topics::{Archive, HttpTarget, MessageFilter, Retry, Target};
 use cmq_cluster::types::{IfInUse, Outgoing};
 use cmq_topics::{Dialect, IfSubscribed, SubscriptionKey, SubscriptionSettings, TopicError, TopicSettings};
 use futures_util::future::join_all;
@@ -106,4 +106,20 @@ async fn a_client_subscription_that_is_deleted_if_empty_delivers_its_backlog_fir
     let _dispatchers = dispatch::start(&service);
     until("the subscription is gone", || service.cores.topics.index.subscriptions().is_empty()).await;
     assert_eq!(bodies(&service, "q", 1).await, ["before"]);
+}
+
+#[tokio::test]
+async fn the_upkeep_of_archives_visits_no_other_topic() {
+    let (service, _node) = start(1, "plain").await;
+    topic(&service, "t").await;
+    for (archive, expected) in [(Some(Archive::keeping(60)), vec!["t"]), (None, Vec::new())] {
+        let edit = |settings: &mut TopicSettings, _: &mut Labels| {
+            settings.archive = archive;
+            Ok::<_, TopicError>(())
+        };
+        service.topics().update_topic("t", edit).await.unwrap();
+        service.cluster().catch_up().await.unwrap();
+        let visited = service.cores.topics.index.topics_with_archive();
+        assert_eq!(Vec::from_iter(visited.iter().map(|topic| topic.name.as_str())), expected);
+    }
 }

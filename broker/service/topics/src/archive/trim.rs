@@ -22,7 +22,7 @@ impl TopicCore {
     /// Trims every archive that is over its limit. What fails is left for the next call, and holds up no other archive.
     pub async fn trim_archives(&self) -> Result<(), TriageError> {
         let mut outcome = Ok(());
-        for topic in self.index.topics() {
+        for topic in self.index.topics_with_archive() {
             consume_budget().await;
             outcome = outcome.and(self.trim_archive(topic.id).await);
         }

@@ -2,6 +2,7 @@
 
 use cmq_cluster::grants::subscriber_namespace;
 use cmq_cluster::types::ServiceError;
+use tokio::task::coop::consume_budget;
 
 use crate::entry::Draft;
 use crate::labels::{ADMITTED, Value};
@@ -64,8 +65,10 @@ impl TopicCore {
 
     /// Records that subscriptions are revoked, or admitted again. It has to look, because the deny list is not in the catalogue.
     pub(crate) async fn note_admissions(&self) {
-        for topic in self.index.topics().iter().filter(|topic| topic.archive_queue().is_some()) {
+        for topic in &self.index.topics_with_archive() {
+            consume_budget().await;
             for old in &self.index.subscriptions_of(topic) {
+                consume_budget().await;
                 let is_revoked = self.is_revoked(topic, old);
                 if is_revoked != old.was_seen_revoked() {
                     let mut draft = old.draft();
