@@ -54,8 +54,7 @@ fn withdrawn(response: DeclareTopicsResponse) -> Vec<Outcome<Result<u64, Verdict
         (Outcome::Done(()), _) => Outcome::Done(Ok(response.dropped)),
         (Outcome::Problem(_), Some(status)) => Outcome::Done(Err(draining(status))),
         (Outcome::Problem(problem), None) if problem.code == ProblemCode::ConsentRequired => {
-            let detail = "messages in its archive; to delete them too, set spec.deletionPolicy to Delete";
-            Outcome::Done(Err(Verdict::waiting(Reason::ConsentRequired, detail)))
+            Outcome::Done(Err(Verdict::waiting(Reason::ConsentRequired, problem.message)))
         }
         (Outcome::Problem(problem), None) => Outcome::Problem(problem),
     };
@@ -68,4 +67,20 @@ fn draining(status: &SubscriptionStatus) -> Verdict {
     let (topic, name) = (&status.topic, &status.name);
     let detail = format!("undelivered messages: {backlog} waiting, {parked} parked in {topic}/{name}");
     Verdict::waiting(Reason::Draining, detail)
+}
+
+#[cfg(test)]
+mod tests {
+    use cmq_admin::topics::Problem;
+
+    use super::*;
+
+    #[test]
+    fn a_withdrawal_waits_for_the_consent_that_the_broker_names() {
+        let problem = Problem { code: ProblemCode::ConsentRequired, message: "another cause".into() };
+        let response =
+            DeclareTopicsResponse { withdraw_topics: vec![Outcome::Problem(problem)], ..Default::default() };
+        let expected = Verdict::waiting(Reason::ConsentRequired, "another cause");
+        assert_eq!(withdrawn(response), [Outcome::Done(Err(expected))]);
+    }
 }

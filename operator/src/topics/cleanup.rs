@@ -90,7 +90,7 @@ pub(super) async fn withdraw<K: PubSubKind>(
             Ok((Reason::MessagesDropped, note))
         }
         Err(verdict) if waits_for_messages(&verdict) && cannot_wait => {
-            Ok((Reason::Retained, format!("the {} stays on Broker {key} with {}", K::LABEL, verdict.detail)))
+            Ok((Reason::Retained, format!("the {} stays on Broker {key}; {}", K::LABEL, verdict.detail)))
         }
         Err(verdict) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
             Ok((Reason::BrokerGone, format!("the {} may remain on the broker: {}", K::LABEL, verdict.detail)))
