@@ -201,6 +201,11 @@ pub struct ArchiveStatus {
     pub messages: i64,
     /// Bytes that they take, rounded down to two digits.
     pub bytes: i64,
+    /// The `retentionSeconds` that the broker has accepted.
+    pub retention_seconds: u32,
+    /// The `maxBytes` that the broker has accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_bytes: Option<u64>,
 }
 
 /// The limit of SNS.

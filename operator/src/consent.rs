@@ -42,6 +42,8 @@ const FOLLOWED_IF_WRITTEN: [&str; 6] =
     ["access", "people", "tls", "allowedNamespaces", "networkPolicy", "push"];
 /// Fields of a Queue for which a lower value needs consent too.
 const TIMES: [&str; 2] = ["retentionSeconds", "rewindSeconds"];
+/// The field of a Topic that the broker guards too.
+pub(crate) const ARCHIVE: &str = "archive";
 /// Blocks of a Queue's spec whose types drop a written default, such as `push.paused: false`. The guards tell that from an omission.
 const KEPT_AS_WRITTEN: [&str; 2] = ["/broker/backup", "/broker/push"];
 
@@ -86,7 +88,10 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     used.retain(|field| named.contains(field));
     let previous = recorded.as_ref().filter(|_| is_live(kind, object));
     // An object that has not been declared has had no change that could use a consent up.
-    let is_declared = object["status"]["attributes"].is_object();
+    let is_declared = match kind {
+        "Topic" => is_live(kind, object),
+        _ => object["status"]["attributes"].is_object(),
+    };
     // But a renamed manifest brings the annotation of its predecessor along.
     let is_successor = !is_declared && object["status"]["renaming"] == true;
     if is_successor {
@@ -113,6 +118,12 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
         values.is_some_and(|(wanted, in_force)| wanted < in_force)
     };
     used.extend(named.iter().filter(is_lowered).cloned());
+    // No spec shows that a Topic takes over a longer archive. So its first declaration uses the consent up, and so does the one that
+    // follows a refusal.
+    let may_take_over = kind == "Topic" && held.is_none() && (!is_declared || awaits_consent(object));
+    if may_take_over && named.contains(ARCHIVE) {
+        used.insert(ARCHIVE.to_owned());
+    }
     let needs_record =
         !is_own_broker(kind, object) && (guards::protects(kind, &object["spec"]) || !used.is_empty());
     let accepted = needs_record
@@ -206,6 +217,12 @@ fn is_live(kind: &str, object: &Value) -> bool {
         "Queue" => has("attributes"),
         _ => has("arn"),
     }
+}
+
+/// Whether the last reconcile of an object has asked for a consent.
+fn awaits_consent(object: &Value) -> bool {
+    let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.any(|condition| condition["reason"] == "ConsentRequired")
 }
 
 /// A Queue's own Broker gets a spec that was reviewed as a part of the Queue.

@@ -48,7 +48,7 @@ pub(super) fn of_topic(
             status.address = broker.and_then(references::address);
             status.arn = Some(row.arn.clone());
             status.subscriptions = Some(row.subscriptions.into());
-            status.archive = row.archived.map(history::archive_status);
+            status.archive = history::archive_status(row);
             vec![declared(topic, broker)]
         }
         Err(verdict) => blocked(topic, verdict, failing_for),

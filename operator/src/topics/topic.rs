@@ -16,10 +16,10 @@ use kube::api::ListParams;
 use super::controller::Tracked;
 use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
-use super::{PubSubKind, binding, calls, object_name, status};
+use super::{PubSubKind, binding, calls, history, object_name, status};
 use crate::binding::Standing;
 use crate::broker_state::{lacks_shards, lacks_version_6, require_version_6};
-use crate::consent::{self, InForce};
+use crate::consent::{self, ARCHIVE, InForce};
 use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::naming::{self, Claim};
@@ -100,7 +100,14 @@ impl PubSubKind for Topic {
         context: &Context,
     ) -> Result<TopicRow, Verdict> {
         let key = references::place(context, topic).await?;
-        let mut outcome = declare_whole(context, topic, lineage, &key).await;
+        let may_shorten = history::may_shorten_archive(topic);
+        let mut outcome = declare_whole(context, topic, lineage, &key, may_shorten).await;
+        if let Err(verdict) = &mut outcome
+            && verdict.reason == Reason::ConsentRequired
+            && consent::is_named(&*topic, ARCHIVE)
+        {
+            verdict.detail += "; this object's annotation is used up, so remove it and set it anew";
+        }
         if let Err(verdict) = &mut outcome
             && topic.was_declared()
         {
@@ -164,6 +171,7 @@ async fn declare_whole(
     topic: &Topic,
     lineage: &Lineage<Topic>,
     key: &Key,
+    may_shorten_archive: bool,
 ) -> Result<TopicRow, Verdict> {
     if !topic.was_declared() {
         claim_name(context, topic, key).await?;
@@ -186,7 +194,8 @@ async fn declare_whole(
         return Err(verdict);
     }
     finalizer::put(&context.api::<Topic>(&Key::of(topic).namespace), topic).await?;
-    let request = DeclareTopicsRequest { topics: vec![declaration(topic, &broker)], ..Default::default() };
+    let topics = vec![declaration(topic, &broker, may_shorten_archive)];
+    let request = DeclareTopicsRequest { topics, ..Default::default() };
     calls::declare(context, key, &request, |response| response.topics).await
 }
 
@@ -241,7 +250,7 @@ fn grants_request(topic: &Topic) -> GrantsRequest {
     }
 }
 
-fn declaration(topic: &Topic, broker: &Broker) -> DeclaredTopic {
+fn declaration(topic: &Topic, broker: &Broker, may_shorten_archive: bool) -> DeclaredTopic {
     let (key, spec) = (Key::of(topic), &topic.spec);
     DeclaredTopic {
         object: object_name(&key),
@@ -263,9 +272,7 @@ fn declaration(topic: &Topic, broker: &Broker) -> DeclaredTopic {
         deletion_policy: SubscriptionDeletion::default(),
         trace: spec.trace,
         archive: spec.archive,
-        // The review of the spec has held back a consent that was used before. It cannot know of an archive that the topic has from a
-        // client, a former object or a backup, so the broker checks too.
-        may_shorten_archive: consent::is_named(topic, "archive") && !lacks_version_6(broker),
+        may_shorten_archive: may_shorten_archive && !lacks_version_6(broker),
     }
 }
 

@@ -161,6 +161,7 @@ impl Topics {
         Outcome::Done(TopicRow {
             arn: format!("arn:{}{}", self.arn_prefix, topic.topic_name),
             subscriptions,
+            archive: topic.archive,
             archived: topic
                 .archive
                 .map(|_| ArchiveStatus { messages: self.archived, ..ArchiveStatus::default() }),

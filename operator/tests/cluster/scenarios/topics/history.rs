@@ -6,12 +6,29 @@ use super::*;
 
 const SPAN: ReplaySpan = ReplaySpan { from_ms: 60_000, until_ms: None, ends_delivery: false };
 
-pub(crate) const SCENARIOS: &[Scenario] =
-    &[Scenario::new("topics: a replay fails, and an archive needs consent", HISTORY, |world| {
+pub(crate) const SCENARIOS: &[Scenario] = &[
+    Scenario::new("topics: a replay fails, and an archive needs consent", HISTORY, |world| {
         all_gone(world);
         assert_eq!(archive(world), Some(Archive::keeping(60)), "it stays on the volumes");
     })
-    .after(EVERYTHING)];
+    .after(EVERYTHING),
+    Scenario::new("topics: a used consent does not shorten a restored archive", &[restore], |world| {
+        assert_eq!(condition(world, "Topic", "events", "Stalled"), "True ConsentRequired");
+        assert_eq!(archive(world), Some(Archive::keeping(86_400)));
+    })
+    .after(SHORTENED),
+];
+
+const SHORTENED: &[Act] = &[
+    bus,
+    topic,
+    |world| set(world, "Topic", "events", "/spec/archive", json!({ "retentionSeconds": 86_400 })),
+    |world| {
+        annotate(world, "Topic", "events", "cmq.dev/allow-removal", json!("archive"));
+        set(world, "Topic", "events", "/spec/archive/retentionSeconds", json!(60));
+    },
+    |world| assert_eq!(archive(world), Some(Archive::keeping(60))),
+];
 
 const HISTORY: &[Act] = &[
     |world| set(world, SUBSCRIPTION, "billing", "/spec/replay", json!({ "from": "1970-01-01T00:01:00Z" })),
@@ -52,6 +69,10 @@ const HISTORY: &[Act] = &[
         delete(world, "Broker", "bus");
     },
 ];
+
+fn restore(world: &World) {
+    on_bus(world, |bus| bus.topics.values_mut().for_each(|it| it.archive = Some(Archive::keeping(86_400))));
+}
 
 fn archive(world: &World) -> Option<Archive> {
     on_bus(world, |bus| bus.topics.values().next()?.archive)
