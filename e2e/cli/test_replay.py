@@ -139,6 +139,26 @@ def test_an_archive_is_read_by_the_name_of_its_topic(broker):
     assert "does not work --in archive" in broker.error("delete", "news", "--in=archive", "--yes")
 
 
+def test_an_expired_archive_is_exported_and_erased_in_the_trash(start):
+    broker = start("--clock=manual").ready()
+    fill(broker, "news", ALICE, BOB)
+    subscribe(broker, "news", "mails")
+    broker.admin("POST", "/clock?advance=170h")
+    until(lambda: archived(broker, "news") == 0)
+    assert "expired (topic)" in broker.cmq("trash").stdout
+    assert "No archived message" in broker.cmq("replay", "news/mails", "--since=30d", "--yes", code=NEGATIVE).stderr
+    for within in [[], ["--in=expired"]]:
+        assert "cmq export" in broker.error("undo", "news", *within, "--yes")
+
+    assert broker.json("erase", "news", "--search", ALICE, "--yes")[0]["erased"] == 1
+    broker.cmq("export", "news", "--in=expired", "--to=saved")
+    broker.cmq("queue", "create", "news")
+    broker.cmq("load", "news", "saved")
+    assert broker.bodies("news") == [BOB]
+    broker.cmq("purge", "news", "--erase", "--yes")
+    assert len(broker.json("peek", "news", "--in=archive,expired")) == 1
+
+
 def test_no_replay_delivers_what_an_erase_has_removed(broker):
     fill(broker, "news", ALICE, BOB)
     subscribe(broker, "news", "mails")

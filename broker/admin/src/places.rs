@@ -43,6 +43,9 @@ pub struct Place {
     pub kind: PlaceKind,
     /// The queue, the topic or `TOPIC/SUBSCRIPTION`. After a purge, several places may share kind and name; the oldest comes first.
     pub name: String,
+    /// Whether `name` is that of a topic, which a queue may have too. Its messages cannot be moved, not even expired ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub of_topic: bool,
     /// The namespace that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,

@@ -40,10 +40,11 @@ impl Within {
         !self.places.is_empty()
     }
 
-    /// Whether the user has named only places of a topic.
+    /// Whether the user has named only places that a topic has, and one that no queue has.
     pub(crate) fn is_of_topic(&self) -> bool {
-        self.is_given()
-            && self.places.iter().all(|given| given == Topic.as_str() || given == Archive.as_str())
+        let is_own = |given: &String| given == Topic.as_str() || given == Archive.as_str();
+        self.places.iter().any(is_own)
+            && self.places.iter().all(|given| is_own(given) || given == Expired.as_str())
     }
 
     /// The kinds that the user has named, out of those that the command works on.

@@ -21,9 +21,9 @@ pub(crate) const ERASE_NOTICE: &str =
     "It also erases what the trash has under this name, and cannot be undone.";
 const FINAL_NOTICE: &str = "It cannot be undone.";
 
-/// What the trash has of a queue or subscription, for one reason.
+/// What the trash has of a queue, topic or subscription, for one reason.
 pub(crate) struct Item {
-    /// The queue, or `TOPIC/SUBSCRIPTION`.
+    /// The queue, the topic or `TOPIC/SUBSCRIPTION`.
     pub(crate) name: String,
     /// Its alias, or else its name.
     pub(crate) shown_name: String,
@@ -58,8 +58,13 @@ impl Item {
         if let Content::Place(place) = &self.content { Some(place) } else { None }
     }
 
+    /// Whether it has expired in a topic or its archive. A queue may have the same name.
+    pub(crate) fn is_of_topic(&self) -> bool {
+        self.place().is_some_and(|place| place.of_topic)
+    }
+
     pub(crate) fn topic(&self) -> Option<&str> {
-        Some(self.name.split_once('/')?.0)
+        if self.is_of_topic() { Some(self.name.as_str()) } else { Some(self.name.split_once('/')?.0) }
     }
 }
 
@@ -106,7 +111,7 @@ pub(crate) async fn items(client: &Client) -> Result<Vec<Item>> {
     Ok(items)
 }
 
-/// The items that a name means. A short name counts only if no item has exactly that name, and one namespace has it.
+/// The items of a queue or subscription. A short name counts only if no item has exactly that name, and one namespace has it.
 pub(crate) fn named<'a>(items: &'a [Item], name: &str) -> Result<Vec<&'a Item>> {
     let is_short_for = |item: &&Item| {
         let Some(own) = &item.namespace else { return false };
@@ -118,9 +123,10 @@ pub(crate) fn named<'a>(items: &'a [Item], name: &str) -> Result<Vec<&'a Item>> 
             _ => qualify(own, &item.name) == qualify(own, name),
         }
     };
-    let mut found = Vec::from_iter(items.iter().filter(|item| item.name == name || item.shown_name == name));
+    let items = items.iter().filter(|item| !item.is_of_topic());
+    let mut found = Vec::from_iter(items.clone().filter(|item| item.name == name || item.shown_name == name));
     if found.is_empty() {
-        found.extend(items.iter().filter(is_short_for));
+        found.extend(items.filter(is_short_for));
     }
     if let Some(other) = found.iter().find(|item| item.shown_name != found[0].shown_name) {
         bail!("{name} may mean {} or {}; give the whole name", found[0].shown_name, other.shown_name);
@@ -128,7 +134,7 @@ pub(crate) fn named<'a>(items: &'a [Item], name: &str) -> Result<Vec<&'a Item>> 
     Ok(found)
 }
 
-/// The items of all subscriptions of a topic.
+/// The items of a topic, and of all its subscriptions.
 pub(crate) fn of_topic<'a>(items: &'a [Item], name: &str) -> Result<Vec<&'a Item>> {
     let is_short_for = |item: &&Item| {
         let own = item.namespace.as_deref().unwrap_or_default();
@@ -167,7 +173,7 @@ pub(crate) async fn erase(client: &Client, items: &[&Item]) -> Result<u64> {
 /// Erases all that the trash has of a queue, and of earlier queues of its name and namespace.
 pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
     let is_same = |item: &Item| item.entry().is_some_and(|entry| entry.queue_id == details.id);
-    let is_named = |item: &Item| item.name == details.name || is_same(item);
+    let is_named = |item: &Item| item.name == details.name && !item.is_of_topic() || is_same(item);
     let is_own = |item: &Item| is_same(item) || item.namespace.as_deref() == namespace_of(details);
     erase_named(client, &details.name, is_named, is_own).await
 }

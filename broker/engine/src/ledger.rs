@@ -119,7 +119,7 @@ impl Removals {
 pub struct Ledger {
     /// Messages that were sent, moved in or brought back by a rewind, and those that the queue held when the ledger began.
     pub entered: u64,
-    /// Messages that a consumer deleted. The broker is the consumer of those that it has stored anew in another queue.
+    /// Messages that a consumer deleted. The broker is the consumer of those that it has stored anew in another queue, and of an archive.
     pub deleted: u64,
     /// Messages that moved to another queue of the shard, as dead letters or by a redrive.
     pub moved: u64,

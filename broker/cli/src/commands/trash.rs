@@ -56,6 +56,9 @@ async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {
                 let until = if entry.returning { "returning".into() } else { time(entry.until_ms) };
                 (word(&entry.kind), Some(time(entry.removed_ms)), Some(until), Some(entry.id))
             }
+            Content::Place(place) if place.of_topic => {
+                (format!("{} (topic)", word(&place.kind)), None, None, None)
+            }
             Content::Place(place) => (word(&place.kind), None, None, None),
         };
         let (name, namespace) = (item.shown_name.clone(), cell(item.namespace.as_ref()));

@@ -45,8 +45,13 @@ impl Undo {
         let all = trash::items(&client).await?;
         let items = trash::named(&all, name)?;
         if items.is_empty()
-            && let Some(item) = trash::of_topic(&all, name)?.first()
+            && let Some(item) = trash::of_topic(&all, name)?.into_iter().min_by_key(|item| item.is_of_topic())
         {
+            ensure!(
+                !item.is_of_topic(),
+                "expired messages cannot return to a topic or its archive; write them to a file with `cmq export {name} --in archive,expired`, \
+                 and send that to a queue with `cmq load`"
+            );
             bail!(
                 "the trash has the topic {name} by its subscriptions; name one, such as {}",
                 item.shown_name
@@ -69,7 +74,7 @@ impl Undo {
             self.new_name.is_none(),
             "--new-name restores a whole queue; leave out --in and the selection"
         );
-        let holder = Holder::connect(target, &self.name, true).await?;
+        let holder = Holder::connect_or_archive(target, &self.name, true).await?;
         let kinds = self.within.kinds(IN_TRASH, IN_TRASH)?;
         let selection = self.selection.resolve(&holder.client).await?;
         let job = Job::new(&holder.client, holder.places(&kinds).await?, selection).oldest_first();

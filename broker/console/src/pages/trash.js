@@ -78,17 +78,24 @@ function removedList(broker, places, horizon) {
     {
       title: "Name",
       style: "lead",
-      cell: (place) => (hasRole(broker, "read") && !isInEntry(place) ? placeLink(place) : place.name),
+      cell: (place) => (hasRole(broker, "read") && !isInEntry(place) && !place.ofTopic ? placeLink(place) : place.name),
     },
-    { title: "What", cell: (place) => `${PLACES[place.kind]}${isInEntry(place) ? ", and purged or deleted" : ""}` },
+    { title: "What", cell: what },
     { title: "Namespace", style: "wide", cell: ({ namespace }) => namespace ?? NONE },
     { title: "Messages", style: "numeric", cell: ({ messages }) => number(messages) },
     {
       title: "Actions",
       style: "tight unlabelled",
-      cell: (place) => (broker.allowsChanges ? html`<div class="row-actions">${undo(place)}</div>` : NONE),
+      cell: (place) =>
+        broker.allowsChanges && !place.ofTopic ? html`<div class="row-actions">${undo(place)}</div>` : NONE,
     },
   ]);
+}
+
+/** @param {Place} place */
+function what(place) {
+  if (place.ofTopic) return `${PLACES[place.kind]} in a topic; cmq export saves them`;
+  return `${PLACES[place.kind]}${isInEntry(place) ? ", and purged or deleted" : ""}`;
 }
 
 /**

@@ -333,7 +333,8 @@ impl Queue {
         if is_retained && self.moves_by_age() {
             self.dead_letter(id, slot, DeadLetterReason::TimeToLive, context);
         } else if self.attributes.is_archive {
-            self.free_body(&slot, context);
+            // Every record ends so, and that is no loss. But a wrong clock must not destroy the archive.
+            self.put_in_trash(id, slot, RemovalCause::Expired, context);
             self.count_deleted(context);
         } else {
             self.put_in_trash(id, slot, RemovalCause::Expired, context);

@@ -2,7 +2,7 @@
 //!
 //! They have left the queue: its ledger counts them as removed, and no receive, rewind, count or limit sees them. They lie in *segments*,
 //! lanes that only grow at their end, and cost disk but next to no memory. A segment has about an eighth of the queue's trash, so that the
-//! broker can make room by dropping the oldest.
+//! broker can make room by dropping the oldest. The expired records of an archive lie there too, but count as deleted.
 
 use super::{Context, Queue, priority_of};
 use crate::chunk::ChunkKey;

@@ -1,9 +1,13 @@
 //! The archives of topics.
 
 use cmq_engine::catalogue::{QueueEntry, Role, Settings, TopicCommand, TopicPut, TopicRefusal, TrashCommand};
-use cmq_engine::message::QueueEpoch;
+use cmq_engine::chunk::Pages;
+use cmq_engine::command::{Command, NewMessage, Origin};
+use cmq_engine::ledger::Removals;
+use cmq_engine::message::{BodyRef, QueueEpoch};
 use cmq_engine::row::RowKey;
-use cmq_engine::version::ARCHIVES_SINCE;
+use cmq_engine::shard::Shard;
+use cmq_engine::version::{ARCHIVES_SINCE, EngineVersion};
 
 use super::topics::{apply, of_version};
 use super::*;
@@ -125,6 +129,42 @@ fn the_beginning_never_goes_back() {
     set_archive(&mut catalogue, None).unwrap();
     set_archive(&mut catalogue, Some(3_600)).unwrap();
     assert_eq!(beginning_ms(&catalogue), Some(200_000), "a new archive");
+}
+
+#[test]
+fn expired_records_stay_in_the_trash_for_its_time_and_count_as_no_loss() {
+    const YEARS_LATER_MS: u64 = 100_000_000_000;
+    let attributes = named(&archiving(), "archive:t").unwrap().attributes;
+    let changes =
+        vec![Change::Put { queue: ARCHIVE, epoch: 0, rewinds: Vec::new(), redrive: None, attributes }];
+    let origin = Origin::Client { priority: 0, deduplication: None };
+    let record = NewMessage { bytes: 10, delay_ms: None, group: None, has_head: false, origin };
+    let steps = [
+        (0, Command::Raise(EngineVersion { number: ARCHIVES_SINCE, program: "test".into() }), (0, 0, 0)),
+        (0, Command::KeepTrash { seconds: 600 }, (0, 0, 0)),
+        (0, Command::Catalogue { revision: 1, is_complete: true, changes }, (0, 0, 0)),
+        (0, Command::Send { queue: ARCHIVE, messages: vec![record; 3] }, (3, 0, 0)),
+        (YEARS_LATER_MS, Command::Expire, (0, 3, 0)),
+        (YEARS_LATER_MS + 599_999, Command::Expire, (0, 3, 0)),
+        (YEARS_LATER_MS + 600_000, Command::Expire, (0, 0, 3)),
+    ];
+    let mut shard = Shard::default();
+    for (index, (stamp_ms, command, (stored, trashed, freed))) in (1..).zip(steps) {
+        shard.prefetch(&command, stamp_ms);
+        let (_, effects) = shard.apply(&command, BodyRef { index, position: 0 }, &Pages::default());
+        let (counts, lanes) = (
+            shard.counts(ARCHIVE).unwrap_or_default(),
+            shard.trash_lanes(QueueEpoch { queue: ARCHIVE, epoch: 0 }),
+        );
+        assert_eq!(
+            (counts.active, lanes.expired, effects.dead_bodies.len()),
+            (stored, trashed, freed),
+            "step {index}"
+        );
+        assert_eq!((counts.bytes, lanes.bytes), (10 * stored, 10 * trashed), "step {index}");
+        assert!(shard.ledger(ARCHIVE).is_none_or(|ledger| ledger.balances(stored)), "step {index}");
+        assert_eq!(shard.removals(), Removals::default());
+    }
 }
 
 #[test]

@@ -1,12 +1,16 @@
 //! What the archive of a topic keeps, and for how long.
 
+use cmq_admin::Body;
+use cmq_admin::places::PlaceKind;
 use cmq_admin::topics::{ARCHIVE_BYTES_MIN, ARCHIVE_RETENTION_SECONDS};
-use cmq_cluster::walk::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX};
+use cmq_cluster::walk::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, TriageError};
+use cmq_engine::browse::Visited;
 use cmq_engine::catalogue::{Role, TopicPut};
 use cmq_engine::version::ARCHIVES_SINCE;
 use cmq_topics::{
     Archive, ArchiveStatus, Archived, FifoTopic, IfSubscribed, Publication, TopicError, TopicSettings,
 };
+use cmq_triage::{Action, MessageOrder, PlaceFilter, PlaceId, Selection};
 
 use super::*;
 
@@ -100,7 +104,7 @@ async fn a_repeated_fan_out_archives_each_message_once_and_in_order() {
 }
 
 #[tokio::test]
-async fn records_expire_after_a_year_as_no_loss_and_past_the_trash() {
+async fn records_expire_after_a_year_as_no_loss() {
     let (service, _node) = start_with_clock("t").await;
     let year = *ARCHIVE_RETENTION_SECONDS.end();
     set_archive(&service, "t", Some(Archive::keeping(year))).await.unwrap();
@@ -116,8 +120,48 @@ async fn records_expire_after_a_year_as_no_loss_and_past_the_trash() {
     assert!(archive_status(&service, "t").await.beginning_ms > created_ms + HOUR.as_millis() as u64);
     let archive = service.topics().topic("t").await.unwrap().archive_queue().unwrap().id;
     let reading = service.cores.cluster.replica.readings(&[archive]).await.unwrap()[0];
-    assert_eq!((reading.expired_in_trash, reading.removals.messages()), (0, 0));
+    assert_eq!((reading.expired_in_trash, reading.removals.messages()), (1, 0));
     assert_eq!(removed(&service, RemovalCause::Expired).await, 0);
+}
+
+#[tokio::test]
+async fn an_archive_that_expires_wholly_can_be_read_in_the_trash_until_it_is_erased() {
+    let (service, _node) = start_with_clock("t").await;
+    set_archive(&service, "t", an_hour()).await.unwrap();
+    let mut published = Vec::new();
+    for text in ["Ada", "Bob"] {
+        let id = publish(&service, "t", message(text)).await.unwrap().id;
+        published.push((id.to_string(), Body::Text(text.into())));
+    }
+    service.advance_clock(2 * HOUR).await.unwrap();
+    assert!(records(&service, "t").await.is_empty());
+    let status = archive_status(&service, "t").await;
+    assert_eq!((status.messages, status.bytes), (0, 0));
+    let lanes = service.cores.cluster.replica.trash_lanes().await.unwrap();
+    assert_eq!(lanes.len(), 1, "the sweep sees them");
+
+    let triage = service.triage();
+    let places = async || triage.places(PlaceFilter::Topic("t")).await.unwrap().unwrap().places;
+    let listed = places().await;
+    let shown = Vec::from_iter(listed.iter().map(|it| (it.kind, it.of_topic, it.messages)));
+    assert_eq!(shown, [(PlaceKind::Expired, true, 2)]);
+    let place = PlaceId::parse(&listed[0].id).unwrap();
+    let query = MessageQuery { visited: Visited::ALL, ..MessageQuery::all(PAGE_MESSAGES_MAX) };
+    let read = async || {
+        let whole = MessageQuery { body: BodyPart::Whole, ..query.clone() };
+        let list = triage.list_place(place, whole.into(), MessageOrder::Stored).await.unwrap();
+        Vec::from_iter(list.messages.into_iter().map(|it| (it.publish.unwrap().id, it.message.body.unwrap())))
+    };
+    assert_eq!(read().await, published);
+
+    let undo = triage.step(place, Action::Move(None), query.clone().into()).await;
+    assert!(matches!(undo, Err(TriageError::NoWay(way)) if way.contains("cmq export")), "{undo:?}");
+    let ada = Selection { search: Some("ada".into()), ..query.clone().into() };
+    let erased = triage.step(place, Action::Erase, ada).await.unwrap();
+    assert!(erased.done == 1 && erased.wait_ms.is_some(), "a replay may have read it: {erased:?}");
+    assert_eq!(read().await, published[1..]);
+    assert_eq!(triage.erase_trash(None).await.unwrap().messages, 1);
+    assert!(places().await.is_empty());
 }
 
 #[tokio::test]

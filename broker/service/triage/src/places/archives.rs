@@ -12,7 +12,7 @@ use super::Holder;
 use crate::TriageCore;
 
 impl TriageCore {
-    /// Whether a running replay may have read a message that has since been erased from one of these archives.
+    /// Whether a running replay may have read a message that has since been erased from one of these archives, or from its trash lanes.
     ///
     /// The step that erased it tells its caller to wait. But that response can be lost, and a repeated step finds nothing.
     pub(super) async fn may_replay_erased(&self, holders: &[Holder]) -> Result<bool, ServiceError> {
@@ -26,7 +26,8 @@ impl TriageCore {
         let archives = Vec::from_iter(replayed.map(|holder| holder.queue.id));
         let readings = self.cluster.replica.readings(&archives).await?;
         let since_ms = self.cluster.clock().0.saturating_sub(LEASE.as_millis() as u64);
-        Ok(readings.iter().any(|it| it.removals.of(RemovalCause::Removed).latest_ms > since_ms))
+        let causes = [RemovalCause::Removed, RemovalCause::TrashDropped];
+        Ok(readings.iter().any(|it| causes.iter().any(|cause| it.removals.of(*cause).latest_ms > since_ms)))
     }
 
     /// How many archives are not `listed`, although a replay can deliver from them to a subscription or queue that is.

@@ -13,6 +13,7 @@ use cmq_cluster::walk::TriageError;
 use cmq_engine::catalogue::{QueueEntry, Role};
 
 use super::{Holder, PlaceId};
+use crate::records::has_records;
 use crate::{MessageOrder, Selection, Triage, TriageCore};
 
 const BACKUPS: &str = "Backups keep the messages that they have, until you delete them.";
@@ -62,6 +63,7 @@ impl Triage<'_> {
                     id: id.to_string(),
                     kind: id.kind,
                     name: holder.name(),
+                    of_topic: has_records(&holder.queue),
                     namespace: holder.namespace().map(Into::into),
                     messages,
                     entry: entry.map(|entry| entry.id),

@@ -16,6 +16,8 @@ use crate::{Selection, Triage, TriageCore};
 const CHANGED: &str =
     "Its delay or its visibility timeout has ended meanwhile, or a consumer has received it again.";
 const ONLY_ERASE: &str = "archived messages cannot be deleted or moved: erase them to remove them, or replay them to deliver them again";
+const ONLY_EXPORT: &str = "expired messages cannot return to their archive, or be moved: write them to a file with `cmq export TOPIC --in expired`, \
+    and send that to a queue with `cmq load`";
 
 /// What a step does to the messages that it finds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,8 +73,13 @@ impl Triage<'_> {
         action: &Action,
         mut selection: Selection,
     ) -> Result<Stepped, TriageError> {
-        if place.id.kind == PlaceKind::Archive && !matches!(action, Action::Count | Action::Erase) {
-            return Err(TriageError::NoWay(ONLY_ERASE));
+        // A record that returned would lie behind newer ones, and a replay relies on their order.
+        if place.is_of_archive() {
+            match (action, place.id.is_removed()) {
+                (Action::Count | Action::Erase, _) | (Action::Delete, true) => {}
+                (_, true) => return Err(TriageError::NoWay(ONLY_EXPORT)),
+                (_, false) => return Err(TriageError::NoWay(ONLY_ERASE)),
+            }
         }
         let needs_takes = *action == Action::Erase || *action != Action::Count && place.id.is_removed();
         if needs_takes && !self.core.cluster.has_takes().await? {
@@ -120,10 +127,15 @@ impl Triage<'_> {
 }
 
 impl Place {
-    /// A dispatcher may have received the message since the walk saw it, unless its subscription is paused. A replay may have read it.
+    fn is_of_archive(&self) -> bool {
+        self.holder.queue.archives_for().is_some()
+    }
+
+    /// A dispatcher may have received the message since the walk saw it, unless its subscription is paused. A replay may have read it, also
+    /// just before it expired.
     fn may_be_dispatching(&self, seen: &SeenMessage) -> bool {
         let is_paused = self.holder.subscription.as_ref().is_some_and(|it| it.settings.is_paused);
-        matches!(self.id.kind, PlaceKind::Topic | PlaceKind::Archive | PlaceKind::Backlog)
+        (self.is_of_archive() || matches!(self.id.kind, PlaceKind::Topic | PlaceKind::Backlog))
             && (!is_paused || seen.view.state != MessageState::Ready)
     }
 }

@@ -126,6 +126,8 @@ impl Run {
             Ok(())
         };
         all.extend(self.round(self.subscribers("cancels").await, cancel).await?);
+        // The expired records give way when a disk is full.
+        self.audit.allow(RemovalCause::TrashDropped);
         all.extend(self.fail("overtaken", open, advance(RETENTION)).await?);
         let remove_archives = async {
             self.audit.allow(RemovalCause::QueueDeleted);
