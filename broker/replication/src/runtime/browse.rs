@@ -12,7 +12,7 @@ use cmq_engine::message::{BodyRef, QueueEpoch};
 use cmq_engine::row::RowKey;
 use cmq_storage::{Store, StoreError, Tree};
 
-use crate::bodies::body;
+use crate::bodies::{body, many};
 use crate::driver::browse::Step;
 use crate::log::keys::KeyPrefix;
 use crate::runtime::{NodeHandle, QueryError};
@@ -196,8 +196,8 @@ impl NodeHandle {
                 .collect();
         }
         let read = self.volume.read(move |store| {
-            let at = |body| looked_up(store.get(Tree::Log, &prefix.body(body)), prefix, body);
-            bodies.into_iter().map(at).collect()
+            let rows = many::read(store, prefix, &bodies);
+            rows.zip(&bodies).map(|(row, body)| looked_up(row, prefix, *body)).collect()
         });
         read.await?
     }
