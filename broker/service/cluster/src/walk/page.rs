@@ -23,6 +23,11 @@ use crate::walk::{
 const SEARCHED_AT_ONCE: usize = 1_024;
 /// Bytes of bodies that are read at a time; one message may be larger.
 const READ_AT_ONCE_BYTES: usize = 1 << 20;
+/// Messages that a page reads and sifts before its thread sleeps. The kernel lets a thread that wakes wait for milliseconds behind one
+/// that runs, and each call of another queue wakes several. Such a piece takes a fraction of a millisecond.
+const PIECE_MESSAGES: usize = 128;
+/// Bytes of the bodies in such a piece; one message may be larger.
+const PIECE_BYTES: usize = 64 << 10;
 
 impl ClusterCore {
     /// An empty page, which holds one of the permits for walks.
@@ -117,7 +122,7 @@ impl ClusterCore {
             page.spent.picked = page.messages.len();
             return Ok(stretch.found.last().and_then(|last| page.pass(shard, last)));
         }
-        for batch in batches(&stretch.found) {
+        for batch in split(&stretch.found, PIECE_MESSAGES, PIECE_BYTES) {
             if page.is_too_much(batch.iter().map(|view| view.slot.bytes as usize).sum()) {
                 return Ok(Some(Place { lane: batch[0].id.lane, sequence: batch[0].id.sequence }));
             }
@@ -231,18 +236,22 @@ impl Page<'_> {
 }
 
 /// Splits messages into those that are read together.
-pub fn batches(mut rest: &[MessageView]) -> Vec<&[MessageView]> {
-    std::iter::from_fn(|| rest.split_off(..batch_len(rest))).collect()
+pub fn batches(messages: &[MessageView]) -> Vec<&[MessageView]> {
+    split(messages, usize::MAX, READ_AT_ONCE_BYTES)
 }
 
-/// How many messages at the front are read together.
-fn batch_len(messages: &[MessageView]) -> usize {
-    let mut bytes = 0;
-    let fits = |view: &&MessageView| {
-        bytes += view.slot.bytes as usize;
-        bytes <= READ_AT_ONCE_BYTES
+/// A message beyond `bytes_max` is a part by itself.
+fn split(mut rest: &[MessageView], messages_max: usize, bytes_max: usize) -> Vec<&[MessageView]> {
+    let next_part = || {
+        let mut bytes = 0;
+        let fits = |view: &&MessageView| {
+            bytes += view.slot.bytes as usize;
+            bytes <= bytes_max
+        };
+        let length = rest.iter().take(messages_max).take_while(fits).count().max(1);
+        rest.split_off(..length)
     };
-    messages.iter().take_while(fits).count().max(1)
+    std::iter::from_fn(next_part).collect()
 }
 
 fn behind(view: &MessageView) -> Place {
