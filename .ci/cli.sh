@@ -4,12 +4,13 @@
 step_cli() {
     need_kubectl
     test_cli -n 3 e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_room.py \
-        --ignore e2e/cli/test_certificates.py --ignore-glob 'e2e/cli/test_work*.py'
+        --ignore e2e/cli/test_source.py --ignore e2e/cli/test_certificates.py --ignore e2e/cli/test_import_teams.py \
+        --ignore-glob 'e2e/cli/test_work*.py'
 }
 
-# `cmq import` and `cmq move`, killed halfway.
+# `cmq import`, `cmq move` and the source of a Queue, killed halfway.
 step_migration() {
-    test_cli -n 3 e2e/cli/test_migration.py e2e/cli/test_move.py
+    test_cli -n 3 e2e/cli/test_migration.py e2e/cli/test_import_teams.py e2e/cli/test_move.py e2e/cli/test_source.py
 }
 
 # The drill of docs/backup.md#site-loss. The second run only keeps the measurement working.

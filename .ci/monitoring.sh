@@ -23,8 +23,8 @@ END
 step_monitoring() {
     local dashboard
     need_unpacked promtool prometheus
-    promtool check rules charts/cmq/files/rules/broker.yaml
-    promtool test rules charts/cmq/files/rules/broker_test.yaml
+    promtool check rules charts/cmq/files/rules/{broker,usage}.yaml
+    promtool test rules charts/cmq/files/rules/*_test.yaml
     # Debian builds promtool without Kubernetes, so it cannot read these three lines.
     sed '/kubernetes_sd_configs:/,/selectors:/d' examples/prometheus.yaml >"$SCRATCH/prometheus.yaml"
     promtool check config "$SCRATCH/prometheus.yaml"

@@ -287,7 +287,7 @@ pub struct Config {
     #[arg(long, env = "CMQ_API3_ALLOW_PLAIN_HTTP")]
     pub api3_allow_plain_http: bool,
     /// Pause all pushes to HTTP endpoints, for example after a restore. HTTP subscriptions show as paused, and their messages wait.
-    /// Set this on all brokers.
+    /// No source of a queue is drained either. Set this on all brokers.
     #[arg(long, env = "CMQ_PUSH_PAUSED")]
     pub push_paused: bool,
     /// Ask for the admin API's credentials on `/metrics` from localhost, where port forwards arrive. Self-service implies it.

@@ -12,6 +12,7 @@ mod container;
 mod documentation;
 mod ephemeral;
 mod metrics;
+mod pull;
 mod push;
 mod releases;
 mod sns;

@@ -144,6 +144,14 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
         "/api/v1/declare",
         &format!(r#"{{"queues": [{{"namespace": "bank", "name": "own", "spec": {spec}}}]}}"#),
     );
+    // Its source is a port of this test that never responds.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/000000000000/old", silent.local_addr().unwrap());
+    let moved = serde_json::json!({"queues": [{
+        "namespace": "bank", "name": "moved", "spec": {"source": {"queueRef": {"name": "old"}}},
+        "source": {"url": url, "key": {"id": "made-up", "secret": "made-up"}},
+    }]});
+    _ = broker.post("/api/v1/declare", &moved.to_string());
     let archive = r#"{"retentionSeconds": 60}"#;
     let topic = format!(r#"{{"object": {object}, "topicName": "own", "archive": {archive}}}"#);
     let subscription = format!(r#"{{"object": {object}, "topic": {object}, "target": {{"queue": "own"}}}}"#);
@@ -361,6 +369,15 @@ fn the_dashboard_asks_for_what_exists() {
     let untold =
         panels.iter().find(|panel| panel["type"] != "row" && panel["description"].as_str().is_none());
     assert_eq!(untold, None, "every panel says what it shows");
+}
+
+#[test]
+fn recording_rules_ask_for_what_exists() {
+    let rules = fs::read_to_string(project("charts/cmq/files/rules/usage.yaml")).unwrap();
+    let rules: Value = serde_saphyr::from_str(&rules).unwrap();
+    for rule in rules["groups"][0]["rules"].as_array().unwrap() {
+        check_names(rule["record"].as_str().unwrap(), rule["expr"].as_str().unwrap());
+    }
 }
 
 #[test]

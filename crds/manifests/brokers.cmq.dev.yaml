@@ -578,7 +578,7 @@ spec:
                   clients:
                     description: >-
                       Other namespaces whose pods may reach the client port. Those of the Broker's
-                      own namespace always may.
+                      own namespace always may, and so may a Broker that drains a Queue of that namespace.
                     properties:
                       names:
                         description: Names of namespaces.

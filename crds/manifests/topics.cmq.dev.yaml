@@ -284,9 +284,19 @@ spec:
                     description: Bytes that they take, rounded down to two digits.
                     format: int64
                     type: integer
+                  maxBytes:
+                    description: The `maxBytes` that the broker has accepted.
+                    format: int64
+                    minimum: 0
+                    type: integer
                   messages:
                     description: Number of messages, rounded down to two digits.
                     format: int64
+                    type: integer
+                  retentionSeconds:
+                    description: The `retentionSeconds` that the broker has accepted.
+                    format: int32
+                    minimum: 0
                     type: integer
                 type: object
               arn:

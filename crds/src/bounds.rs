@@ -99,10 +99,6 @@ pub(crate) const ADDRESS_RANGE_LENGTH_MAX: u32 = 43;
 /// An IPv4 or IPv6 address and the length of its prefix.
 pub(crate) const ADDRESS_RANGE_PATTERN: &str =
     r"^([0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9a-f]*:[0-9a-f:]*)/[0-9]{1,3}$";
-/// Characters of a key in a Secret.
-pub(crate) const SECRET_KEY_LENGTH_MAX: u32 = 253;
-/// What a key in a Secret is made of.
-pub(crate) const SECRET_KEY_PATTERN: &str = "^[-._a-zA-Z0-9]+$";
 /// Characters of a file's path in a volume.
 pub(crate) const FILE_PATH_LENGTH_MAX: u32 = 1_024;
 /// Such a path: it never leads upwards, and has no `$`, by which Kubernetes would put variables into it.

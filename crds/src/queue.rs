@@ -17,6 +17,7 @@ pub mod schedule;
 pub mod status;
 
 pub use cmq_model::definition::{DeadLetter, DeduplicationScope, DeletionPolicy};
+pub use cmq_model::moving::{QueueLink, QueueSource};
 pub use status::QueueStatus;
 
 /// The attributes of a queue, and the Broker that it is on. The defaults are those of CMQ, with the larger message
@@ -112,7 +113,12 @@ pub use status::QueueStatus;
     rules::no_groups_of_fifo(),
     rules::no_rewind_with_groups(),
     rules::dead_letter_within_retention(),
-    rules::kept_queue_keeps_volumes()
+    rules::kept_queue_keeps_volumes(),
+    rules::one_source(),
+    rules::source_url_has_key(),
+    rules::source_settings_need_url(),
+    rules::fifo_source(),
+    rules::no_chain_of_moves()
 ]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct QueueSpec {

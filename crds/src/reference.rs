@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
     BROKER_NAME_LENGTH_MAX, BROKER_NAME_PATTERN, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN,
-    OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN, SECRET_KEY_LENGTH_MAX, SECRET_KEY_PATTERN,
+    OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN,
 };
 use crate::rule::rule;
 
 pub use cmq_model::definition::QueueRef;
+pub use cmq_model::secret::{SecretKeyRef, SecretRef};
 
 /// Names a Broker.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -36,27 +37,6 @@ pub struct TopicRef {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAMESPACE_LENGTH_MAX), regex(pattern = NAMESPACE_PATTERN))]
     pub namespace: Option<String>,
-}
-
-/// Names a Secret in the namespace of the object that holds this reference.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct SecretRef {
-    /// `metadata.name` of the Secret.
-    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    pub name: String,
-}
-
-/// Names one key of a Secret in the namespace of the object that holds this reference.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct SecretKeyRef {
-    /// `metadata.name` of the Secret.
-    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    pub name: String,
-    /// Key of the Secret's data.
-    #[schemars(length(min = 1, max = SECRET_KEY_LENGTH_MAX), regex(pattern = SECRET_KEY_PATTERN))]
-    pub key: String,
 }
 
 /// Names an issuer of cert-manager.

@@ -25,6 +25,8 @@ def environment(monkeypatch, tmp_path):
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "not#a;secret")
     monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    for service in ("STS", "SSO", "SSO_OIDC"):
+        monkeypatch.setenv(f"AWS_ENDPOINT_URL_{service}", f"http://{free_address()}")
     monkeypatch.setenv("CMQ_PUSH_LOOPBACK_ONLY", "true")
     monkeypatch.chdir(tmp_path)
 

@@ -38,6 +38,12 @@ def at_terminal(command, answer, **variables):
         return code, b"".join(iter(user.readline, b"END\r\n")).decode().rstrip()
 
 
+def on_screen(broker, *arguments):
+    code, shown = at_terminal(["sh", "-c", '"$@" >&2', "sh", *broker.command(*arguments)], b"")
+    assert code == 0, shown
+    return shown
+
+
 def aws_client(service, url):
     return boto3.client(service, endpoint_url=url, region_name="us-east-1")
 

@@ -356,7 +356,6 @@ def test_the_names_of_an_earlier_import_are_kept(broker):
     ]
     broker.cmq("apply", "-f", "-", stdin="\n".join(earlier))
     source = {"A_b": {}, "a-b": {}}, {"News": {}}, {("News", "A_b"): {}, ("News", stays): {}}
-    assert "--keep-names" in import_from(broker, *source).stderr
     objects = list(map(json.loads, earlier))
     for text in ["\n".join(earlier), yaml.dump_all(objects), yaml.dump({"kind": "List", "items": objects})]:
         Path("earlier").write_text(text, "utf-16", newline="\r\n")

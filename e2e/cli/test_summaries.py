@@ -2,13 +2,7 @@
 
 import re
 
-from support import at_terminal, aws_client, manifest, until
-
-
-def on_screen(broker, *arguments):
-    code, shown = at_terminal(["sh", "-c", '"$@" >&2', "sh", *broker.command(*arguments)], b"")
-    assert code == 0, shown
-    return shown
+from support import at_terminal, aws_client, manifest, on_screen, until
 
 
 def test_a_queue_is_summed_up_in_human_units(broker):

@@ -22,7 +22,7 @@ OTHER_PAGES = {
     "topics": ("topics", "price-changes"),
     "topic": ("topics/order-events", "shop.shipping"),
     "cluster": ("cluster", "Members"),
-    "access": ("access", "Quotas"),
+    "access": ("access", "Usage and quotas"),
     "first-message": ("queues/returns", "returns is empty"),
 }
 

@@ -103,7 +103,7 @@ def test_a_day_of_charts_has_its_marks_in_place(broker, console):
 
 
 def test_the_other_pages_are_accessible(broker, console):
-    for route, text in [("cluster", "Members"), ("access", "Quotas")]:
+    for route, text in [("cluster", "Members"), ("access", "Usage and quotas")]:
         console.open(broker, route)
         console.shows(text)
         console.check_accessibility(route)

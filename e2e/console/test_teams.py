@@ -1,3 +1,5 @@
+import re
+
 from harness import free_address, resource
 from playwright.sync_api import expect
 from pods import Issuer
@@ -26,3 +28,27 @@ def test_a_team_sees_its_own_namespace_on_every_page(start, console, tmp_path):
         console.open(broker, page)
         console.shows(text)
         expect(console.page.locator("body")).not_to_contain_text("bank")
+
+
+def test_a_team_sees_its_usage_and_who_subscribes_to_its_topic(start, console, tmp_path):
+    token, broker = Issuer(tmp_path).token("shop/cmq-console"), start()
+    broker.restart(identity=tmp_path, console_addr=free_address())
+    targets = {"topicRef": {"name": "news", "namespace": "shop"}, "queueRef": {"name": "classified"}}
+    broker.apply(
+        resource("Queue", "jobs"),
+        resource("Topic", "news", subscribers=["bank"]),
+        resource("Queue", "classified", "bank"),
+        resource("Subscription", "ledger", "bank", **targets),
+    )
+    broker.send("jobs", "one", "two")
+    console.page.goto(f"{broker.console_url}#key={token}")
+    console.shows("Namespace shop")
+    console.open(broker, "topics/news")
+    others = console.region("Subscriptions of other teams")
+    expect(others.get_by_role("cell")).to_have_text(["bank", "ledger", "Queue", "Delivering", "0"])
+    expect(others.locator("a, button")).to_have_count(0)
+    expect(console.page.locator("body")).not_to_contain_text(re.compile("classified|No subscriptions yet"))
+    console.check_accessibility("other-teams")
+    console.follow("Access")
+    row = ["shop", "1 (no limit)", "1", re.compile(r"\d+ B"), "2", "0", "None"]
+    expect(console.region("Usage and quotas").get_by_role("cell")).to_have_text(row)

@@ -10,6 +10,7 @@ mod certificates;
 mod closed;
 mod deletion;
 mod helm_wait;
+mod kept_volume;
 mod members;
 mod moving;
 mod node_lost;
@@ -164,7 +165,8 @@ pub(crate) const AREAS: &[Area] = &[
         quorum::lost,
     ),
     area("backup", "backups under load to a volume and to S3, and restores", false, backup::restored),
-    area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
+    area("move", "a FIFO queue and its dead letters move to another Broker and namespace under load, while pods are killed", false, moving::moved),
+area("volume-kept", "the volume of a deleted namespace is bound again", false, kept_volume::bound_again),
     area(
         "topics",
         "an endpoint goes away, a pod is killed, messages are parked and redriven: every message arrives",

@@ -12,6 +12,7 @@ mod flags;
 mod inventory;
 mod kubectl;
 mod load;
+mod manual;
 mod plugin;
 mod program;
 mod release;

@@ -262,6 +262,7 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
             "trace --on": ["trace", "--queue", "purged", "--on"],
             "trace": ["trace", dead_letter],
             "consumers": ["consumers", "tagged"],
+            "users": ["users", "tagged"],
             "blocked": ["blocked", "groups.fifo"],
             "test-filter": ["test-filter", "news", "three"],
             "dead-letters": ["dead-letters", "undelivered"],

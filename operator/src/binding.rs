@@ -6,6 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::mem::discriminant;
 use std::time::Duration;
 
+use cmq_crds::broker::Broker;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
 use k8s_openapi::api::core::v1::Secret;
@@ -21,7 +22,7 @@ use crate::reason::Reason;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{common_metadata, retry};
-pub(crate) use content::{Destination, Target, address};
+pub(crate) use content::{Destination, Target, address, queue_url};
 use credentials::{AWAITS_KEY, Credentials};
 pub(crate) use memory::Memory;
 use memory::{Check, OFFER_AGE_MAX};
@@ -154,6 +155,11 @@ pub(crate) async fn hand_over<K: Bindable>(context: &Context, object: &K, succes
     };
     let metadata = json!({ "uid": uid, "ownerReferences": [apply::owner_reference(successor)] });
     apply::merge(&secrets, &name, json!({ "metadata": metadata })).await
+}
+
+/// The CA certificates by which clients know a Broker; `None` without TLS, or with a public CA.
+pub(crate) async fn authorities(context: &Context, broker: &Broker) -> Result<Option<String>, Verdict> {
+    context.bindings.offer(context, broker, OFFER_AGE_MAX).await?.authorities.clone()
 }
 
 /// Completes `check`: from the last one if that still holds, and else by reading the Secret, and writing it if it differs.

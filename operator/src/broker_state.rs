@@ -104,8 +104,8 @@ pub(crate) fn engine_waits_under(broker: &Broker, version: i64) -> Option<Verdic
     })
 }
 
-/// Whether a Broker would refuse `receivesPerSecond`, `archive` and `replay`. Pods of an older release would call them invalid, which no
-/// retry follows.
+/// Whether a Broker would refuse `receivesPerSecond`, `source`, `drainTo`, `archive` and `replay`. Pods of an older release would call
+/// them invalid, which no retry follows.
 pub(crate) fn lacks_version_6(broker: &Broker) -> bool {
     broker.status.as_ref().and_then(|status| status.engine_version).is_some_and(|version| version < 6)
 }

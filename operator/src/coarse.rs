@@ -1,9 +1,9 @@
 //! Counts in steps: a status that showed each message would be written all the time.
 
-use crate::admin::MessageCounts;
+use cmq_admin::{QueueSummary, SourceStatus};
 
 /// What is in a queue, coarsely.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Coarse {
     /// Messages that wait to be received, to two digits.
     pub backlog: i64,
@@ -11,14 +11,17 @@ pub(crate) struct Coarse {
     pub oldest: Option<String>,
     /// Seconds that consumers need for 99 % of the messages, where some are late. In steps already.
     pub late_work_seconds: Option<u32>,
+    /// Its source, exactly: the steps depend on what the status shows already.
+    pub source: Option<SourceStatus>,
 }
 
-impl From<&MessageCounts> for Coarse {
-    fn from(counts: &MessageCounts) -> Self {
+impl From<&QueueSummary> for Coarse {
+    fn from(QueueSummary { counts, source, .. }: &QueueSummary) -> Self {
         Self {
             backlog: two_digits(counts.ready),
             oldest: counts.longest_wait_ms.map(|wait_ms| coarse_age(wait_ms / 1_000)),
             late_work_seconds: counts.late_work_seconds,
+            source: source.clone(),
         }
     }
 }

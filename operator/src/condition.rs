@@ -35,6 +35,10 @@ pub(crate) enum ConditionType {
     BrokerReachable,
     /// Consumers finish messages after the visibility timeout. Only there while true.
     ConsumersLate,
+    /// The source of a queue has no messages. Only there while it has a source.
+    SourceDrained,
+    /// The key of `drainTo` is in force. Only there until that is revoked.
+    Drainable,
     /// Somebody asked for no writes. Only there while true.
     Paused,
     /// A deletion waits. Only there while true.
@@ -61,6 +65,8 @@ impl ConditionType {
             Self::InSync => "InSync",
             Self::BrokerReachable => "BrokerReachable",
             Self::ConsumersLate => "ConsumersLate",
+            Self::SourceDrained => "SourceDrained",
+            Self::Drainable => "Drainable",
             Self::Paused => "Paused",
             Self::DeletionBlocked => "DeletionBlocked",
             Self::Delivering => "Delivering",

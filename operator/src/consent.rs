@@ -23,13 +23,15 @@ mod in_force;
 /// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
 const EFFECTS_BYTES_MAX: usize = 600;
 /// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
-const ALWAYS_FOLLOWED: [&str; 10] = [
+const ALWAYS_FOLLOWED: [&str; 12] = [
     "replicas",
     "stopped",
     "paused",
     "deletionPolicy",
     "storage.deletionPolicy",
     "grants",
+    "drainTo",
+    "source",
     "publishers",
     "subscribers",
     "archive.sharesHistory",

@@ -36,6 +36,16 @@ pub(crate) fn queue(name: &str, second: i64, spec: Value) -> Queue {
     .unwrap()
 }
 
+/// The same Queue, once its broker has taken a drain key.
+pub(crate) fn drainable(mut queue: Queue) -> Queue {
+    let status = json!({ "conditions": [{
+        "type": "Drainable", "status": "True", "reason": "DrainAllowed", "message": "",
+        "lastTransitionTime": "2026-01-01T00:00:00Z",
+    }] });
+    queue.status = Some(serde_json::from_value(status).unwrap());
+    queue
+}
+
 /// A Broker of namespace `shop` with one pod that serves.
 pub(crate) fn broker(name: &str) -> Broker {
     serde_json::from_value(json!({

@@ -71,6 +71,7 @@ mod reconcile;
 mod remembered;
 mod retry;
 mod rights;
+mod secret_refs;
 mod succession;
 mod topics;
 pub mod uninstall;

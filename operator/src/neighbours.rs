@@ -1,4 +1,4 @@
-//! What Queues have to do with each other: who shares a Broker, a name on the wire, a dead-letter queue.
+//! What Queues have to do with each other: who shares a Broker, a name on the wire, a dead-letter queue, a move.
 //!
 //! Fed by every event of the watches, so that a reconcile finds its neighbours without walking all Queues, and so that a
 //! change wakes exactly those whom it concerns.
@@ -15,7 +15,7 @@ use kube::runtime::watcher::Event;
 use parking_lot::RwLock;
 
 use crate::condition::{self, ConditionType};
-use crate::queue_state::{Home, is_on_broker};
+use crate::queue_state::{Home, drain_target, is_drainable, is_on_broker, source_queue};
 use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::map_event;
@@ -40,6 +40,12 @@ pub(crate) struct Facts {
     pub fifo: bool,
     /// The Queue where its dead letters go.
     pub dead_letter: Option<Key>,
+    /// The Queue that it wants to drain.
+    pub source: Option<Key>,
+    /// The Queue that may drain it.
+    pub drain_to: Option<Key>,
+    /// Whether its broker has taken a drain key.
+    pub drainable: bool,
     /// Whether the broker has it as declared.
     pub declared: bool,
     /// Whether it gets no further without a person.
@@ -66,6 +72,9 @@ impl Facts {
                 .dead_letter
                 .as_ref()
                 .map(|rule| Key::new(namespace, rule.queue_ref.name.clone())),
+            source: source_queue(queue),
+            drain_to: drain_target(queue),
+            drainable: is_drainable(queue),
             declared: is_on_broker(queue),
             stalled: labels::is_paused(queue)
                 || queue
@@ -231,7 +240,9 @@ impl Neighbours {
         }
         let on = |broker| index.by_broker.get(broker).into_iter().flatten();
         let queues = changed.iter().flat_map(on);
-        Concerned { queues: queues.cloned().chain(makers).collect(), brokers: BTreeSet::new() }
+        // Their sources have the address and the CA of the Broker.
+        let targets = queues.clone().filter_map(|queue| index.queues.get(queue)?.drain_to.as_ref());
+        Concerned { queues: queues.chain(targets).cloned().chain(makers).collect(), brokers: BTreeSet::new() }
     }
 
     /// What is known of a Queue.
@@ -243,6 +254,19 @@ impl Neighbours {
     pub(crate) fn on_broker(&self, broker: &Key) -> Vec<(Key, Facts)> {
         let index = self.0.read();
         index.facts(index.by_broker.get(broker))
+    }
+
+    /// The Brokers that drain a Queue of this one's own namespace, by the agreement of both Queues. The teams of other namespaces have no
+    /// say in who reaches its pods.
+    pub(crate) fn pullers(&self, broker: &Key) -> BTreeSet<Key> {
+        let index = self.0.read();
+        let puller = |key: &Key| {
+            let old =
+                index.queues.get(key).filter(|old| old.drainable && key.namespace == broker.namespace)?;
+            let new = index.queues.get(old.drain_to.as_ref()?)?;
+            (new.bound && new.source.as_ref() == Some(key)).then(|| new.broker.clone())
+        };
+        index.by_broker.get(broker).into_iter().flatten().filter_map(puller).collect()
     }
 
     /// The Queue whose own Broker this is. If the names of several map to it, the one that got it has the finalizer.
@@ -356,6 +380,15 @@ impl Index {
         concerned.queues.extend(rivals.into_iter().flatten().cloned());
         concerned.queues.extend(self.by_own_broker.get(&facts.broker).into_iter().flatten().cloned());
         concerned.brokers.insert(facts.broker.clone());
+        concerned.queues.extend(facts.drain_to.clone());
+        // A Queue that has not agreed is not disturbed. The Broker of one that has admits the puller.
+        if let Some((source, old)) =
+            facts.source.as_ref().and_then(|source| self.queues.get_key_value(source))
+            && old.drain_to.as_ref() == Some(key)
+        {
+            concerned.queues.insert(source.clone());
+            concerned.brokers.insert(old.broker.clone());
+        }
     }
 }
 

@@ -25,7 +25,8 @@ use crate::retry::{self, Failures};
 use crate::succession::{Lineage, Renamable};
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
-use crate::{default_broker, finalizer, labels, naming};
+use crate::{default_broker, finalizer, labels, naming, secret_refs};
+use links::Links;
 use status::Found;
 
 mod binding;
@@ -33,14 +34,18 @@ mod cleanup;
 pub(crate) mod counts;
 mod declare;
 mod dereference;
+mod drain_key;
 mod drift;
 pub(crate) mod grace;
 mod inheritance;
+mod link_status;
+mod links;
 mod missed_rename;
 mod orphans;
 mod own_broker;
 mod placement;
 mod schedules;
+mod source;
 mod status;
 mod stock;
 mod successor;
@@ -117,19 +122,22 @@ impl Declarable for Queue {
         lineage: &Lineage<Self>,
         context: &Context,
     ) -> kube::Result<Duration> {
-        let mut name = status::stored_name(queue).to_owned();
+        let (mut name, mut links) = (status::stored_name(queue).to_owned(), Links::default());
         if let Some(verdict) = placement::place(context, queue).await? {
-            let wait = report(queue, context, &verdict, None, Standing::noted(queue), &name).await?;
+            let wait = report(queue, context, &verdict, None, Standing::noted(queue), &name, links).await?;
             return Ok(match verdict.kind {
                 Kind::Waiting | Kind::UserError => retry::jittered(default_broker::POLL),
                 _ => wait,
             });
         }
         let home = &Home::of(queue);
-        let (mut verdict, broker) = advance(queue, home, lineage, context, &mut name).await?;
+        let (mut verdict, broker) = advance(queue, home, lineage, context, &mut name, &mut links).await?;
         let is_applied = declare::is_applied(&verdict);
         if !is_applied {
-            declare::enforce_grants(context, queue, lineage, &mut verdict).await;
+            // A declaration without its dead-letter queue has put the links into force too, and the grants.
+            if links == Links::default() {
+                links = declare::enforce_grants(context, queue, lineage, &mut verdict).await;
+            }
         } else if verdict.reason != Reason::ConsentRequired
             && home.is_own()
             && let Some(missed) = missed_rename::find(context, queue).await?
@@ -141,7 +149,7 @@ impl Declarable for Queue {
             broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
         let target = known.map(|broker| binding::target(queue, broker, &name));
         let binding = crate::binding::keep(context, queue, target).await?;
-        report(queue, context, &verdict, broker.as_deref(), binding, &name).await
+        report(queue, context, &verdict, broker.as_deref(), binding, &name, links).await
     }
 
     /// Leaves the count of failures as it is.
@@ -185,7 +193,8 @@ impl Declarable for Queue {
         own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
         // A write to a child could put back the owner that the garbage collector has just taken away.
         if labels::is_paused(queue) || finalizer::orphans(queue) {
-            return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue), name).await;
+            let (binding, links) = (Standing::noted(queue), Links::default());
+            return report(queue, context, &verdict, broker.as_deref(), binding, name, links).await;
         }
         finalizer::take_from_foreground(&api(queue, context), queue).await?;
         // A successor that was deleted before its spec took effect must neither create a Broker, nor change the inherited one.
@@ -196,12 +205,12 @@ impl Declarable for Queue {
                 Err(ChildError::Api(error)) => return Err(error),
             }
         }
-        declare::enforce_grants(context, queue, lineage, &mut verdict).await;
+        let links = declare::enforce_grants(context, queue, lineage, &mut verdict).await;
         // Its consumers have yet to empty it.
         let known = dereference::admitting_broker(context, queue).await?.filter(|_| was_declared(queue));
         let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
         let binding = crate::binding::keep(context, queue, target).await?;
-        report(queue, context, &verdict, broker.as_deref(), binding, name).await
+        report(queue, context, &verdict, broker.as_deref(), binding, name, links).await
     }
 
     fn released(&self, context: &Context) {
@@ -223,6 +232,7 @@ impl Declarable for Queue {
             broker.as_deref(),
             Standing::noted(queue),
             status::stored_name(queue),
+            Links::default(),
         )
         .await
     }
@@ -239,6 +249,7 @@ async fn advance(
     lineage: &Lineage<Queue>,
     context: &Context,
     stored_name: &mut String,
+    links: &mut Links,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
     let former_broker = match home {
         Home::Own(_) if !finalizer::is_set(queue) => take_back::former_broker(context, queue).await?,
@@ -314,7 +325,8 @@ async fn advance(
         return Ok((verdict, Some(broker)));
     }
     let held = grace::hold(context, queue, stock.as_ref()).await;
-    let outcome = declare::declare(context, queue, &broker, &dead_letters, namespace_uid, stored_name).await;
+    let outcome =
+        declare::declare(context, queue, &broker, &dead_letters, namespace_uid, stored_name, links).await;
     if let Some((reason, note)) = outcome.news {
         tracing::info!(kind = Queue::LABEL, object = %Key::of(queue), %reason, "{note}");
         context.events.normal(&*queue, reason, "Declare", note).await;
@@ -333,6 +345,7 @@ async fn report(
     broker: Option<&Broker>,
     binding: Standing,
     stored_name: &str,
+    links: Links,
 ) -> kube::Result<Duration> {
     let deleting = is_deleting(queue);
     let key = Key::of(queue);
@@ -350,11 +363,13 @@ async fn report(
         stored_name,
         coarse: context.counts.get(&broker_of(queue), &key),
         pending_consent: Verdict::pending_consent(queue),
+        links,
     };
     let status = status::status(queue, &found, context.clock.now());
     reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await?;
     // Only now: a status that cannot be written is one more failure in a row.
-    Ok(wait(&found, verdict.count(failures, &key)))
+    let wait = wait(&found, verdict.count(failures, &key));
+    Ok(if links::is_linked(queue) { wait.min(retry::jittered(secret_refs::POLL)) } else { wait })
 }
 
 /// When a Queue is looked at again if nothing changes.
@@ -371,7 +386,9 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         (Kind::Down, _) if found.failing_for >= GRACE => retry::jittered(retry::SETTLED),
         (Kind::Refused, _) => retry::FORBIDDEN,
         (Kind::Resting, _) => retry::jittered(retry::SETTLED),
-        _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
+        _ if matches!(verdict.reason, Reason::NotEmpty | Reason::AwaitsDrain) => {
+            retry::jittered(NOT_EMPTY_WAIT)
+        }
         _ => retry::jittered(retry::WAITING),
     };
     let for_queue = found.binding.sooner(for_queue);

@@ -1,7 +1,8 @@
 //! What the spec and the status of a Queue say, for all controllers. Pure.
 
-use cmq_crds::queue::Queue;
 use cmq_crds::queue::schedule::ScheduleStatus;
+use cmq_crds::queue::{Queue, QueueLink};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
 use crate::condition::{self, ConditionType};
@@ -49,9 +50,33 @@ pub(crate) fn was_declared(queue: &Queue) -> bool {
 
 /// Whether the broker has the queue, as far as its status knows.
 pub(crate) fn is_on_broker(queue: &Queue) -> bool {
-    let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+    let conditions = conditions_of(queue);
     condition::is_true(conditions, ConditionType::Ready)
         || condition::is_true(conditions, ConditionType::InSync)
+}
+
+pub(crate) fn conditions_of(queue: &Queue) -> &[Condition] {
+    queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
+}
+
+/// The Queue that `spec.source.queueRef` names.
+pub(crate) fn source_queue(queue: &Queue) -> Option<Key> {
+    Some(linked(queue, queue.spec.definition.source.as_ref()?.queue_ref.as_ref()?))
+}
+
+/// The Queue that `spec.drainTo` names.
+pub(crate) fn drain_target(queue: &Queue) -> Option<Key> {
+    Some(linked(queue, queue.spec.definition.drain_to.as_ref()?))
+}
+
+fn linked(queue: &Queue, link: &QueueLink) -> Key {
+    let (namespace, name) = link.within(queue.metadata.namespace.as_deref().unwrap_or_default());
+    Key::new(namespace, name)
+}
+
+/// Whether its broker has taken a drain key. This outlasts an outage.
+pub(crate) fn is_drainable(queue: &Queue) -> bool {
+    condition::is_true(conditions_of(queue), ConditionType::Drainable)
 }
 
 /// The schedules that the status shows.

@@ -239,6 +239,18 @@ reasons! {
         => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
         => "To finish the deletion, receive or purge the messages, or set spec.deletionPolicy to Delete.",
+    Drained: "The source has no ready, in-flight or delayed messages."
+        => "Nothing to do.",
+    SourceMoving: "The source has messages, or the broker has not counted them yet."
+        => "Wait.",
+    SourceFailing: "The broker cannot reach the source, the source refuses the key, or the queue refuses a message. The messages stay at the source."
+        => "Remove the cause that the message names. The broker then continues by itself.",
+    SourceNotAgreed: "The Queue of spec.source.queueRef does not exist, does not name this one in spec.drainTo, or its key is not in force yet."
+        => "Wait. If this lasts, ask the owner of that Queue. If the move is over, remove spec.source.",
+    DrainAllowed: "The Queue of spec.drainTo may take all messages."
+        => "Nothing to do.",
+    AwaitsDrain: "The deleted Queue has spec.drainTo, so it refuses sends and stays until it is empty."
+        => "Wait. If this lasts, read the condition SourceDrained of the other Queue. Without spec.drainTo, spec.deletionPolicy applies again.",
     BrokerGone: "The operator deleted the object but could not tell its broker, which is deleted, stopped or unreachable."
         => "Nothing to do.",
     NamespaceGone: "The object was deleted with its namespace. What it declared may still be on the broker."
@@ -252,7 +264,7 @@ reasons! {
     DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "The engine version of the Broker is below 5, or below 6 for a Queue with receivesPerSecond, a Topic with archive or a Subscription with replay. Its queues and topics serve, but the operator changes only their grants. Below 5 it deletes only those of a deleted namespace."
+    EngineWaits: "The engine version of the Broker is below 5, or below 6 for a Queue with receivesPerSecond, source or drainTo, a Topic with archive or a Subscription with replay. Its queues and topics serve, but the operator changes only their grants. Below 5 it deletes only those of a deleted namespace."
         => "Upgrade the Broker, or finish its upgrade: see docs/upgrade.md#from-older-releases.",
     TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",

@@ -38,6 +38,11 @@ pub(crate) trait Renamable: Watchable + Serialize {
     /// Sets `status.renaming`, and copies from the predecessor what a later handover needs.
     fn set_renaming(&mut self, is_renaming: bool, predecessor: Option<&Self>);
 
+    /// Whether the object may take over from another one.
+    fn may_succeed(&self) -> bool {
+        true
+    }
+
     /// The Broker that has what the object declares.
     fn declared_on(&self) -> Option<Key>;
 
@@ -144,7 +149,10 @@ pub(crate) fn precedes<K: Renamable>(holder: &K, other: &K) -> bool {
     // A successor gets the finalizer when its handover begins, and may hold the queue before its status says so.
     let has_taken_over =
         || holder.is_renaming() && (!finalizer::is_set(other) || (is_deleted(holder) && !is_deleted(other)));
-    finalizer::is_set(holder) && !other.is_declared() && (holder.is_declared() || has_taken_over())
+    finalizer::is_set(holder)
+        && other.may_succeed()
+        && !other.is_declared()
+        && (holder.is_declared() || has_taken_over())
 }
 
 /// The object that `object` takes over from, once that is deleted.

@@ -5,6 +5,7 @@
 
 pub mod audit;
 mod credentials;
+mod drain;
 pub mod exchange;
 mod file;
 #[cfg(feature = "fuzzing")]

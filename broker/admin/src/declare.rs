@@ -6,6 +6,9 @@ use cmq_model::definition::{DeduplicationScope, DeletionPolicy};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::moving::Source;
+use crate::topics::Secret;
+
 /// Queues to declare and to withdraw; `S` is the spec of a Queue object, as a type or as text.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", bound(deserialize = "S: Deserialize<'de>"))]
@@ -23,7 +26,7 @@ pub struct DeclareRequest<S> {
 
 /// One Queue object.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct DeclaredQueue<S> {
     /// Namespace of the object.
     pub namespace: String,
@@ -34,6 +37,12 @@ pub struct DeclaredQueue<S> {
     pub adopt: bool,
     /// Its spec.
     pub spec: S,
+    /// What `spec.source` refers to. Without it, the queue has no source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Source>,
+    /// The secret of the key by which the Queue of `spec.drainTo` receives. Without it, no such key is in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain_secret: Option<Secret>,
 }
 
 /// One Queue object that is being deleted.

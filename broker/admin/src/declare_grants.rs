@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::HandoverKind;
 use crate::access::Grant;
+use crate::moving::Drain;
 
 /// Who may use the queue or topic of an object from now on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +28,15 @@ pub struct GrantsRequest {
     /// For a Queue: its schedules end too, until it is declared again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub end_schedules: bool,
+    /// For a Queue: its source ends too, until it is declared again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub end_source: bool,
+    /// For a Queue: the key of its `drainTo` ends too, until it is declared again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub end_drain: bool,
+    /// For a Queue: this key takes the place of any other, also while the queue waits to be deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain: Option<Drain>,
     /// For a Queue: `grants` is ignored, and the queue keeps those that it has.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_grants: bool,

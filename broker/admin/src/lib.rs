@@ -16,6 +16,7 @@ mod force;
 mod handover;
 mod members;
 mod messages;
+pub mod moving;
 pub mod names;
 mod operations;
 pub mod people;
@@ -27,12 +28,14 @@ pub mod removals;
 pub mod schedules;
 mod shortening;
 mod size;
+mod source_status;
 mod stats;
 pub mod topics;
 pub mod trace;
 mod traffic;
 pub mod trash;
 pub mod triage;
+pub mod users;
 
 pub use apply::{AppliedObject, ApplyAction, ApplyRequest, ApplyResponse, FieldChange, Loss, ManifestFile};
 pub use broker::{
@@ -59,6 +62,7 @@ pub use queues::{
 };
 pub use shortening::Shortening;
 pub use size::byte_size;
+pub use source_status::{SourceCounts, SourceState, SourceStatus};
 pub use stats::{Counters, History, Totals};
 pub use traffic::{
     AcknowledgeRequest, AcknowledgeResponse, NewMessage, PublishRequest, PublishResponse, ReceiveRequest,

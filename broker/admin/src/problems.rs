@@ -206,6 +206,8 @@ pub enum ProblemKind {
     StuckGroups,
     /// A subscription does not deliver.
     SubscriptionFailing,
+    /// The responding broker cannot drain the source of a queue, or the queue refuses one of its messages.
+    SourceFailing,
     /// A subscription has parked copies.
     Parked,
     /// A dead-letter queue holds messages.
@@ -283,6 +285,7 @@ impl ProblemKind {
             | Self::QuotaExceeded
             | Self::StuckGroups
             | Self::SubscriptionFailing
+            | Self::SourceFailing
             | Self::Parked
             | Self::DeadLetters
             | Self::Closed

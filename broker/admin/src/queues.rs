@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::Grant;
 use crate::removals::RemovalCount;
-use crate::{Counters, History, QueueSettings};
+use crate::{Counters, History, QueueSettings, SourceStatus};
 
 /// A page of queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -53,6 +53,12 @@ pub struct QueueSummary {
     pub closed: bool,
     /// The callers at all brokers that have received from it within five minutes, or hold one of its messages.
     pub consumers: u64,
+    /// `NAMESPACE/NAME` of the Queue that may drain it, by `drainTo`. Left out if none may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drains_to: Option<String>,
+    /// The queue that it drains. Left out if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceStatus>,
 }
 
 /// How a queue orders messages.
@@ -184,6 +190,12 @@ pub struct QueueDetails {
     pub retention_in_force_seconds: u32,
     /// The messages that went although no consumer had deleted them, for each cause that has occurred.
     pub removals: Vec<RemovalCount>,
+    /// `NAMESPACE/NAME` of the Queue that may drain it, by `drainTo`. Left out if none may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drains_to: Option<String>,
+    /// The queue that it drains. Left out if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceStatus>,
 }
 
 /// The settings of a queue, with those that only FIFO queues have.

@@ -22,6 +22,22 @@ pub struct NamespaceUsage {
     pub backlog_bytes: Usage,
     /// Messages per second that all brokers together admit; null: unlimited.
     pub sends_per_second: Option<u32>,
+    /// Its topics. Brokers before 0.6.0 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topics: Option<u64>,
+    /// What has passed through its queues. Brokers before 0.6.0 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<NamespaceTraffic>,
+}
+
+/// Messages of the queues of a namespace, since each was created. The counts are replicated and survive restarts, but those of a deleted
+/// queue leave the sum.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct NamespaceTraffic {
+    /// Messages that came into a queue: sent, copied from a topic, dead-lettered, redriven or rewound.
+    pub entered: u64,
+    /// Messages that a consumer deleted.
+    pub consumed: u64,
 }
 
 /// How much of a resource is used.

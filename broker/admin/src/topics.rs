@@ -3,6 +3,7 @@
 mod archive;
 mod declare;
 mod delivery;
+mod others;
 mod settings;
 mod status;
 
@@ -15,6 +16,7 @@ pub use declare::{
     Problem, ProblemCode, TopicWithdrawal,
 };
 pub use delivery::{CopiesDone, CopyOrigin, SubscriptionDeletion, WhenBacklogFull};
+pub use others::{OtherSubscription, OtherSubscriptionState};
 pub use settings::{
     BackoffFunction, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret, Target,
 };

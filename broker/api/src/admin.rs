@@ -40,6 +40,7 @@ mod traffic;
 mod trash;
 mod triage;
 mod upgrade;
+mod users;
 
 use std::sync::{Arc, LazyLock};
 
@@ -84,6 +85,7 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         traffic::routes(),
         triage::routes(),
         trace::routes(),
+        users::routes(),
         topics::routes(),
         topics::manage::routes(),
         topics::archive::routes(),

@@ -402,6 +402,7 @@ impl Port {
         let request = sqs::Request::read(
             asked,
             &self.0.access,
+            &self.0.gate,
             head,
             self.0.is_tls,
             wall_clock::now().as_secs(),

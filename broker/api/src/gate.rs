@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cmq_access::Key;
 use cmq_admin::access::{Identity, Right};
+use cmq_admin::topics::Secret;
 use cmq_cluster::recording::CallerName;
 use cmq_cluster::trail::Trail;
 use cmq_cluster::types::ServiceError;
@@ -46,6 +47,11 @@ impl Gate {
 
     pub(crate) fn check_not_denied(&self, identity: &Identity) -> Result<(), ServiceError> {
         self.0.queues().check_not_denied(identity)
+    }
+
+    /// The secret that the calls of a drain key must be signed with.
+    pub(crate) fn drain_secret(&self, key_id: &str) -> Option<Secret> {
+        self.0.queues().drain_secret(key_id)
     }
 
     pub(crate) fn sends_clients_away(&self) -> bool {

@@ -75,7 +75,7 @@ fn service_errors() -> Rows<ServiceError> {
             QueueClosed(text()), MessageTooLarge { size: 2, limit: 1 }, HeapFull, TooManyInFlightOrDelayed,
             QueueRate, ManageRate, HandleInvalid, HandleStale, MessageGone, HiddenTooLong, Unknown, DiskFull,
             Stopping, Internal(text()), BacklogFull(text()), Busy("a bound is reached"), MemoryFull,
-            QueueMemoryFull(shortfall()),
+            QueueMemoryFull(shortfall()), SourceNotDrained(text()),
         }
         besides DelayTooLong, Quota
     };

@@ -59,6 +59,7 @@ impl Teams {
             name: name.into(),
             owner: object(name),
             declarer: None,
+            links: Default::default(),
             takeover: Takeover::Realm,
             definition: QueueDefinition {
                 deletion_policy: DeletionPolicy::Retain,
@@ -103,22 +104,35 @@ impl Teams {
         &self,
         key: &str,
         service: &str,
+        header: (&str, &str),
+        body: &str,
+    ) -> Result<String, String> {
+        self.signed_by((&format!("AKID{key}"), "s"), service, header, body).await
+    }
+
+    /// As [`Teams::signed`], with any id and secret.
+    async fn signed_by(
+        &self,
+        (id, secret): (&str, &str),
+        service: &str,
         (name, value): (&str, &str),
         body: &str,
     ) -> Result<String, String> {
         let (stamp, scope) = ("20260101T000000Z", format!("20260101/r/{service}/aws4_request"));
         let names = format!("host;x-amz-date;{name}");
         let hash = |text: &str| base16ct::lower::encode_string(&Sha256::digest(text));
-        let headers = format!("host:mq.example\nx-amz-date:{stamp}\n{name}:{value}\n");
+        let host = if self.broker.access.is_open() { "mq.test" } else { "mq.example" };
+        let headers = format!("host:{host}\nx-amz-date:{stamp}\n{name}:{value}\n");
         let request = hash(&format!("POST\n/\n\n{headers}\n{names}\n{}", hash(body)));
-        let secret = scope.split('/').fold(b"AWS4s".to_vec(), |secret, part| mac(&secret, part));
+        let secret =
+            scope.split('/').fold(format!("AWS4{secret}").into_bytes(), |secret, part| mac(&secret, part));
         let signature = base16ct::lower::encode_string(&mac(
             &secret,
             &format!("AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{request}"),
         ));
         let request = format!(
             "POST / HTTP/1.1\r\n{}connection: close\r\ncontent-length: {}\r\nauthorization: AWS4-HMAC-SHA256 \
-             Credential=AKID{key}/{scope}, SignedHeaders={names}, Signature={signature}\r\n\r\n{body}",
+             Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}\r\n\r\n{body}",
             headers.replace('\n', "\r\n"),
             body.len()
         );

@@ -206,7 +206,21 @@ impl Call {
         }
         let origin = self.names.at(gate).into_origin();
         let context = Context { service, origin, credential: self.credential, trace: self.trace };
-        self.action.serve(&context, self.parameters).await
+        self.action.serve(&context, self.parameters).await.map_err(|error| context.with_suggestion(error))
+    }
+}
+
+impl Context {
+    /// A caller that has kept the hosted ARN of another team's topic learns the qualified name. A token is no right to learn any.
+    fn with_suggestion(&self, error: Error) -> Error {
+        let topics = self.service.topics();
+        if let Some(stored) = &error.missing_topic
+            && !matches!(self.credential, Credential::Token)
+            && let Some(suggestion) = topics.suggest_topics(&topics.local_topic_name(stored))
+        {
+            return Error::new(error.code, format_args!("{}. {suggestion}", error.text));
+        }
+        error
     }
 }
 

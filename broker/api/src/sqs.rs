@@ -36,6 +36,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
+use cmq_cluster::types::ServiceError;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_net::http::Response;
 use cmq_service::Service;
@@ -117,22 +118,32 @@ impl Context<'_> {
     /// # Errors
     /// It names none, there is none of this name, or the broker cannot take the call now.
     async fn queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        Ok(self.service.queues().find(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
+        let name = queue_name(url.or(self.client.queue_in_path.as_deref()))?;
+        self.service.queues().find(name).await.map_err(|refusal| self.lookup_error(refusal, name))
     }
 
     /// As [`Context::queue`], with every change that was answered before, by whichever broker.
     async fn latest_queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        Ok(self
-            .service
-            .queues()
-            .find_latest(queue_name(url.or(self.client.queue_in_path.as_deref()))?)
-            .await?)
+        let name = queue_name(url.or(self.client.queue_in_path.as_deref()))?;
+        self.service.queues().find_latest(name).await.map_err(|refusal| self.lookup_error(refusal, name))
     }
 
     /// As [`Context::latest_queue`], for a call that needs its right only if it changes something. The change checks that right.
     async fn queue_to_repeat(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
         let name = queue_name(url.or(self.client.queue_in_path.as_deref()))?;
-        Ok(self.service.needing(Right::View).queues().find_latest(name).await?)
+        let found = self.service.needing(Right::View).queues().find_latest(name).await;
+        found.map_err(|refusal| self.lookup_error(refusal, name))
+    }
+
+    /// A caller that has kept the hosted name of another team's queue learns the qualified one.
+    fn lookup_error(&self, refusal: ServiceError, name: &str) -> Error {
+        let error = Error::from(refusal);
+        if error.kind == Kind::QueueDoesNotExist
+            && let Some(suggestion) = self.service.queues().suggest_queues(name)
+        {
+            return Error::new(error.kind, format!("{} {suggestion}", error.text));
+        }
+        error
     }
 }
 
@@ -163,6 +174,7 @@ impl Request {
     pub(crate) fn read(
         asked: Asked,
         access: &Access,
+        gate: &Gate,
         head: &Parts,
         is_tls: bool,
         now_s: u64,
@@ -175,11 +187,18 @@ impl Request {
         let client = Client { names, key: None, trace, queue_in_path };
         let asked = Asked { form: asked.form.of_request(head, body), ..asked };
         let mut request = Self { asked, action: None, client, call: Err(Error::internal()) };
-        request.call = request.read_call(access, head, now_s, body);
+        request.call = request.read_call(access, gate, head, now_s, body);
         request
     }
 
-    fn read_call(&mut self, access: &Access, head: &Parts, now_s: u64, body: &[u8]) -> Result<Call, Error> {
+    fn read_call(
+        &mut self,
+        access: &Access,
+        gate: &Gate,
+        head: &Parts,
+        now_s: u64,
+        body: &[u8],
+    ) -> Result<Call, Error> {
         let mut parameters = match self.asked.form {
             Form::Json => None,
             Form::Query | Form::QueryJson => Some(query::read(head.uri.query().unwrap_or_default(), body)?),
@@ -193,7 +212,8 @@ impl Request {
             let served = [identity::ACTION, assume_role::ACTION].join(" and ");
             return Err(Error::not_served(format!("Of STS, this broker serves only {served}.")));
         }
-        if let Some((keys, policy)) = access.keys() {
+        let key_id = signature::key_id(&head.headers, head.uri.query().unwrap_or_default());
+        if let Some((keys, policy)) = access.keys_or_drain_key(key_id, |id| gate.drain_secret(id)) {
             let signed = signature::Head {
                 method: head.method.as_str(),
                 path: head.uri.path(),
@@ -205,7 +225,12 @@ impl Request {
                 identity::ACTION => signature::verify_for(identity::SERVICE, &keys, policy, &signed, body),
                 _ => signature::verify(&keys, policy, &signed, body),
             }?;
+            let is_drain_key = key.scope.as_ref().is_some_and(|scope| scope.is_drain());
             self.client.key = Some(key);
+            if is_drain_key && !self.action.is_some_and(Action::drains) {
+                let text = "A drain key may only receive, delete, change visibility and read attributes.";
+                return Err(Error::new(Kind::AccessDenied, text));
+            }
             if let Some(signed) = &signer.signed
                 && self.action.is_some_and(|action| action.rules().replay == Replay::Guarded)
             {

@@ -36,6 +36,8 @@ mod trace;
 mod trash;
 mod undo;
 mod upgrade;
+mod usage;
+mod users;
 #[cfg(unix)]
 mod work;
 
@@ -58,6 +60,8 @@ pub(crate) enum Command {
     Schedules(schedules::Schedules),
     /// Show the backlog and traffic of the last hour or day, with expiries, dead letters and purges
     History(history::History),
+    /// Show the queues, topics, bytes and traffic of each team, with its quota
+    Usage(usage::Usage),
     /// Send messages to a queue
     Send(send::SendMessages),
     /// Publish a message to a topic
@@ -75,6 +79,8 @@ pub(crate) enum Command {
     Trace(trace::Trace),
     /// Show who receives from a queue, and which messages they hold
     Consumers(consumers::Consumers),
+    /// Show who has used a queue or topic in the last 90 days, and what feeds the queue
+    Users(users::Users),
     /// Show the blocked groups of a FIFO queue, each with the message that blocks it
     Blocked(blocked::Blocked),
     /// Check which subscriptions would get a message, and why not; publishes nothing
@@ -162,6 +168,7 @@ impl Command {
             Self::Topics(command) => command.run(target, terminal).await,
             Self::Schedules(command) => command.run(target, terminal).await,
             Self::History(command) => command.run(target, terminal).await,
+            Self::Usage(command) => command.run(target, terminal).await,
             Self::Send(command) => command.run(target, terminal).await,
             Self::Publish(command) => command.run(target, terminal).await,
             Self::Receive(command) => command.run(target, terminal).await,
@@ -171,6 +178,7 @@ impl Command {
             Self::Search(command) => command.run(target, terminal).await,
             Self::Trace(command) => command.run(target, terminal).await,
             Self::Consumers(command) => command.run(target, terminal).await,
+            Self::Users(command) => command.run(target, terminal).await,
             Self::Blocked(command) => command.run(target, terminal).await,
             Self::TestFilter(command) => command.run(target, terminal).await,
             Self::DeadLetters(command) => command.run(target, terminal).await,

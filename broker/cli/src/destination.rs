@@ -101,13 +101,13 @@ impl Storable for sqs::Message {
         NewMessage {
             body: Body::Text(self.body.clone()),
             attributes: attributes.collect(),
-            group: self.attributes.get("MessageGroupId").map(String::from),
+            group: self.group().map(String::from),
             // Producers may reuse a deduplication id after five minutes. A move brings such messages close together, and
             // the later one would be dropped. The message id is unique, and stays the same when a batch is redelivered.
             deduplication_id: is_fifo.then(|| self.message_id.clone()),
             // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
             delay_seconds: (!is_fifo).then_some(0),
-            trace_header: self.attributes.get("AWSTraceHeader").map(String::from),
+            trace_header: self.trace_header().map(String::from),
             ..NewMessage::default()
         }
     }

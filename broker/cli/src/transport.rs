@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
+use cmq_aws::{Endpoint, Limits};
 use cmq_base::text::normalize_pem;
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full};
@@ -36,8 +37,11 @@ pub(crate) enum Tls {
     Forwarded { host: String, ca: Vec<u8>, certificate: Vec<u8>, key: Vec<u8> },
 }
 
+pub(crate) type Connector = HttpsConnector<HttpConnector>;
+
 /// A pool of connections.
-pub(crate) struct Transport(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+#[derive(Clone, Debug)]
+pub(crate) struct Transport(Client<Connector, Full<Bytes>>);
 
 impl Transport {
     /// Reads the files of `tls` only if `url` is HTTPS.
@@ -48,6 +52,14 @@ impl Transport {
                 .with_root_certificates(RootCertStore::empty())
                 .with_no_client_auth(),
         };
+        Self::with_config(config, tls)
+    }
+
+    pub(crate) fn for_any_url(tls: &Tls) -> Result<Self> {
+        Self::with_config(tls.config()?, tls)
+    }
+
+    fn with_config(config: ClientConfig, tls: &Tls) -> Result<Self> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -58,6 +70,11 @@ impl Transport {
                 connector.with_server_name_resolver(FixedServerNameResolver::new(host.clone().try_into()?));
         }
         Ok(Self(Client::builder(TokioExecutor::new()).build(connector.enable_http1().wrap_connector(tcp))))
+    }
+
+    /// For the calls of SQS or SNS.
+    pub(crate) fn into_endpoint(self, url: Uri) -> Endpoint<Connector> {
+        Endpoint::new(self.0, url, Limits { response_bytes: RESPONSE_BYTES_MAX, time: READ_TIMEOUT })
     }
 
     pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>> {

@@ -8,6 +8,7 @@ mod dead_letters;
 mod epochs;
 mod keys;
 mod labels;
+mod links;
 mod members;
 mod notes;
 mod owner;
@@ -21,6 +22,7 @@ mod shards;
 mod tables;
 mod topics;
 mod trash;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -33,7 +35,7 @@ use crate::limits::{HOME_SLOTS, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, QUEUES_M
 use crate::message::QueueEpoch;
 use crate::outcome::Digest;
 use crate::row::{Dirty, RowKey};
-use crate::version::{DECLARERS_SINCE, EngineVersion, GRANTS_SINCE};
+use crate::version::{DECLARERS_SINCE, EngineVersion, GRANTS_SINCE, SOURCES_SINCE};
 
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, OPERATIONS_SINCE, PutMode};
@@ -47,6 +49,7 @@ pub use salvage::OrderNumbers;
 pub use shards::Growth;
 pub use topics::{FENCE_NAME, PARKED_PREFIX, TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
 pub use trash::{TrashCause, TrashCommand, TrashEntry};
+pub use users::User;
 
 /// Milliseconds for which a deleted name may be closed at most.
 pub const RECREATE_WAIT_MS_MAX: u64 = 60_000;
@@ -233,6 +236,7 @@ pub struct Catalogue {
     plan: placement::Plan,
     topics: topics::TopicTable,
     trash: trash::Trash,
+    users: users::UserTable,
     dirty: Dirty,
 }
 
@@ -281,6 +285,7 @@ impl Catalogue {
             CatalogueCommand::Trash(command) => self.apply_trash(command),
             CatalogueCommand::KeepDeadCopies(queue) => self.keep_dead_copies(*queue),
             CatalogueCommand::EndDeadCopies(queue) => self.end_dead_copies(*queue),
+            CatalogueCommand::NoteUsers(uses) => self.note_users(uses),
             CatalogueCommand::Topic(command) => self.apply_topic(command),
             CatalogueCommand::Found { cluster_id, handle_key, members } => {
                 if self.cluster_id == 0 {
@@ -422,6 +427,9 @@ impl Catalogue {
         }
         if self.engine.has_schedules() && *mode != PutMode::Update {
             labels = labels.with_schedules_of(declared, self.stamp_ms);
+        }
+        if *mode == PutMode::Declare && self.engine.number >= SOURCES_SINCE {
+            labels = labels.with_links_of(declared);
         }
         if *mode == PutMode::Declare && self.engine.number >= DECLARERS_SINCE {
             // The first declaration after an upgrade adds it, and must not fail for lack of room.
@@ -579,6 +587,7 @@ impl Catalogue {
         }
         self.revision += 1;
         self.unlist(&entry);
+        self.users.set(entry.id, Vec::new());
         let tenant = entry.tenant().filter(|_| self.engine.has_ledgers()).map(Into::into);
         self.list_removal(
             entry.id,
@@ -605,6 +614,7 @@ impl Catalogue {
         if self.engine.has_schedules() {
             entry.labels = entry.labels.with_schedules(None);
         }
+        entry.labels = entry.labels.with_source(None, None);
         match owner.deletion {
             DeletionPolicy::Delete => return self.discard(old),
             DeletionPolicy::Retain if faults::is_active(Fault::RetainDeletes) => return self.remove(old),
@@ -615,7 +625,7 @@ impl Catalogue {
             DeletionPolicy::Retain => {
                 (entry.attributes.closed, entry.owner) = (false, None);
                 let tenant = old.namespace().filter(|_| self.engine.has_tenants());
-                entry.labels = entry.labels.with_grants(None).with_retained_by(tenant);
+                entry.labels = entry.labels.with_grants(None).with_drain_key(None).with_retained_by(tenant);
             }
         }
         self.store_with_owner(QueueEntry { modified_ms: self.stamp_ms, ..entry })

@@ -10,7 +10,7 @@ use crate::message::{DeliveryId, LaneId, QueueEpoch};
 use crate::take::{Chosen, Fate};
 use crate::version::EngineVersion;
 
-pub use new_message::{NewMessage, Origin};
+pub use new_message::{NewMessage, Origin, PulledDeadLetter};
 
 /// What a stale receipt handle does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,10 @@ pub const BESIDE_BYTES_MAX: usize = 4 << 10;
 pub const TAGS_MAX: usize = 5;
 
 const FORMAT: u8 = 1;
+/// As [`FORMAT`], and then the time of the first send. It needs engine version 6.
+const FORMAT_WITH_SENT: u8 = 2;
+/// The most that the time of the first send takes.
+const SENT_BYTES_MAX: usize = 10;
 
 /// What a message carries beside its text. The engine does not look at it: what it needs of it, it gets with the send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,6 +31,8 @@ pub struct MessageHead {
     pub tags: Vec<Box<str>>,
     /// Trace header (`AWSTraceHeader`).
     pub trace: Option<Box<str>>,
+    /// Unix milliseconds at which it was sent to the source that it was pulled from. Receivers see this time; retention does not.
+    pub first_sent_ms: Option<u64>,
 }
 
 /// One attribute of a message.
@@ -70,12 +76,14 @@ impl MessageHead {
     /// Bytes of everything but the attributes; see [`BESIDE_BYTES_MAX`].
     pub fn beside_bytes(&self) -> usize {
         let texts = [&self.group, &self.deduplication_id, &self.sender, &self.trace];
-        texts.into_iter().flatten().chain(&self.tags).map(|text| text.len()).sum()
+        let bytes: usize = texts.into_iter().flatten().chain(&self.tags).map(|text| text.len()).sum();
+        bytes + self.first_sent_ms.map_or(0, |_| SENT_BYTES_MAX)
     }
 
     /// The bytes of the head.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::with_format(FORMAT);
+        let mut out =
+            Writer::with_format(if self.first_sent_ms.is_some() { FORMAT_WITH_SENT } else { FORMAT });
         out.int(self.attributes.len() as u64);
         for Attribute { name, data_type, value } in &self.attributes {
             out.blob(name.as_bytes()).blob(data_type.as_bytes());
@@ -89,6 +97,9 @@ impl MessageHead {
             .text_option(self.sender.as_deref())
             .text_option(self.trace.as_deref())
             .list(&self.tags, |tag, out| _ = out.blob(tag.as_bytes()));
+        if let Some(sent_ms) = self.first_sent_ms {
+            out.int(sent_ms);
+        }
         out.bytes
     }
 
@@ -97,7 +108,9 @@ impl MessageHead {
     /// # Errors
     /// When the bytes are damaged or of a newer format.
     pub fn decode(head: &[u8]) -> Result<Self, DecodeError> {
-        let mut from = Reader::with_format(head, FORMAT, "the head of a message")?;
+        let has_sent = head.first() == Some(&FORMAT_WITH_SENT);
+        let format = if has_sent { FORMAT_WITH_SENT } else { FORMAT };
+        let mut from = Reader::with_format(head, format, "the head of a message")?;
         let text = |from: &mut Reader<'_>| Ok(from.text()?.into());
         let attributes = from.list(ATTRIBUTES_MAX, |from| {
             let (name, data_type) = (text(from)?, text(from)?);
@@ -111,7 +124,8 @@ impl MessageHead {
         let mut option = || Ok::<_, DecodeError>(from.text_option()?.map(Into::into));
         let (group, deduplication_id, sender, trace) = (option()?, option()?, option()?, option()?);
         let tags = from.list(TAGS_MAX, text)?;
+        let first_sent_ms = if has_sent { Some(from.int()?) } else { None };
         from.end()?;
-        Ok(Self { attributes, group, deduplication_id, sender, tags, trace })
+        Ok(Self { attributes, group, deduplication_id, sender, tags, trace, first_sent_ms })
     }
 }

@@ -116,6 +116,20 @@ pub const DELETED_QUEUES_MAX: usize = 64;
 pub const REWINDS_MAX: usize = 16;
 /// Redrives of a queue that are remembered, with the latest one: as many as SQS lists.
 pub const REDRIVES_MAX: usize = 10;
+/// Users that the catalogue keeps of a queue or topic.
+///
+/// Beyond it: the one that was seen least lately is forgotten.
+pub const USERS_MAX: usize = 32;
+/// Milliseconds for which the last send or receive of a user is kept: 90 days.
+pub const USER_KEPT_MS: u64 = 90 * 86_400_000;
+/// Bytes of the name of a user.
+///
+/// Beyond it: the name is cut off.
+pub const USER_NAME_BYTES_MAX: usize = 128;
+/// Users that one command stores.
+///
+/// Beyond it: the next batch follows.
+pub const NOTED_USERS_MAX: usize = 1_024;
 /// Parts of the rewind time over which the deleted messages of a queue are spread: a rewind looks at the messages of one
 /// segment at most that it does not bring back. A segment that began with few messages may span several parts.
 pub const KEPT_SPANS: u64 = 32;

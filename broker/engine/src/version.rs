@@ -73,6 +73,12 @@ pub const RATE_SINCE: u32 = 6;
 /// The first version whose topics may have an [archive](crate::catalogue::Role::Archive), and whose subscriptions can replay it.
 pub const ARCHIVES_SINCE: u32 = 6;
 
+/// The first version whose catalogue keeps [users](crate::catalogue::User).
+pub const USERS_SINCE: u32 = 6;
+
+/// The first version under which a declaration changes the [source](crate::catalogue::Labels::source) and the drain key of a queue.
+pub const SOURCES_SINCE: u32 = 6;
+
 const LINEAGES_SINCE: u32 = 6;
 
 const DECLARED_TRACE_SINCE: u32 = 3;

@@ -12,6 +12,7 @@ mod rules;
 mod sqs_rules;
 mod topics;
 mod trash;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -293,14 +293,15 @@ fn head() -> impl Strategy<Value = MessageHead> {
     let attributes = prop::collection::vec(attribute, 0..=ATTRIBUTES_MAX);
     let tags = prop::collection::vec(text(), 0..=TAGS_MAX);
     let option = || prop::option::of(text());
-    (attributes, option(), option(), option(), tags, option()).prop_map(
-        |(attributes, group, deduplication_id, sender, tags, trace)| MessageHead {
+    (attributes, option(), option(), option(), tags, option(), any::<Option<u64>>()).prop_map(
+        |(attributes, group, deduplication_id, sender, tags, trace, first_sent_ms)| MessageHead {
             attributes,
             group,
             deduplication_id,
             sender,
             tags,
             trace,
+            first_sent_ms,
         },
     )
 }

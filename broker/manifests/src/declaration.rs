@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_declarations::apply::{Prune, Wanted};
-use cmq_declarations::declare::{QueueDeclaration, Takeover};
+use cmq_declarations::declare::{Links, QueueDeclaration, Takeover};
 use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
 use cmq_service::Service;
 
@@ -33,6 +33,7 @@ impl Manifests {
             declarer: None,
             takeover: Takeover::Realm,
             definition: object.content.definition().clone(),
+            links: Links { source: self.sources.of(object), drain_secret: None },
         };
         resolve::in_order(&self.objects).into_iter().map(declaration).collect()
     }

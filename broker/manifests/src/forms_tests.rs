@@ -43,6 +43,29 @@ fn other_api_groups_are_skipped_with_a_warning_but_typos_are_not() {
 }
 
 #[test]
+fn the_files_of_other_tools_get_a_way_on() {
+    for (text, start) in [
+        (
+            "Resources:\n  Jobs:\n    Type: AWS::SQS::Queue\nOutputs: !Ref Jobs",
+            "3: (file): is written for Cloud",
+        ),
+        (r#"{"Resources": {"News": {"Type": "AWS::SNS::Topic"}}}"#, "1: (file): is written for Cloud"),
+        ("# the shop\nqueues {\n  jobs { delay = 5 seconds }\n}", "2: (file): is written for ElasticMQ"),
+        ("Local:\n  Queues:\n    - Name: jobs", "2: (file): is written for GoAws"),
+        ("resource \"aws_sqs_queue\" \"jobs\" {}", "1: (file): is written for Terraform"),
+    ] {
+        let error = parsed(text).unwrap_err();
+        assert!(error.starts_with(&format!("a.yaml:{start}")) && error.contains("cmq import"), "{error}");
+    }
+    for group in ["sqs.services.k8s.aws", "sqs.aws.upbound.io", "sns.aws.crossplane.io"] {
+        let manifests = parsed(&queue("a").replace("cmq.dev", group)).unwrap();
+        assert!(manifests.warnings()[0].to_string().contains("cmq import"), "{group}");
+    }
+    let ours = format!("# It was an AWS::SQS::Queue.\n{}", queue("A"));
+    assert!(parsed(&ours).unwrap_err().starts_with("a.yaml:2: metadata.name"));
+}
+
+#[test]
 fn entries_of_a_directory_are_read_or_named() {
     let dir = tempfile::tempdir().unwrap();
     let utf16 = Vec::from_iter(format!("\u{feff}{}", queue("a")).encode_utf16().flat_map(u16::to_le_bytes));

@@ -39,6 +39,7 @@ mod object;
 mod queue;
 mod resolve;
 mod schedules;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -88,7 +89,13 @@ pub fn examine(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
     for (file, text) in texts.files() {
         // Each file keeps at least one, so that none is taken for valid.
         let room = PROBLEMS_MAX.saturating_sub(problems.len()).max(1);
-        problems.extend(manifests.add(file, text).into_iter().take(room));
+        let mut found = manifests.add(file, text);
+        if !found.is_empty()
+            && let Some(problem) = foreign::of_other_tool(file, text)
+        {
+            found = vec![problem];
+        }
+        problems.extend(found.into_iter().take(room));
     }
     // A reference to an object that could not be read would be reported as missing: first things first.
     if problems.is_empty() {
@@ -97,6 +104,10 @@ pub fn examine(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
         problems.extend(topics.problems);
         manifests.warnings.extend(topics.warnings);
         manifests.topic_objects = topics.declarations;
+        match sources::Sources::resolve(&manifests.objects, &manifests.secrets, &mut manifests.warnings) {
+            Ok(sources) => manifests.sources = sources,
+            Err(problem) => problems.push(problem),
+        }
     }
     manifests.warnings.extend(resolve::warnings(&manifests.objects, &manifests.brokers));
     problems.extend(manifests.misread.iter().map(|(_, problem)| problem.clone()));
@@ -116,6 +127,7 @@ pub struct Manifests {
     /// The values of filters that YAML misreads, by their Subscription.
     misread: Vec<(ObjectName, Problem)>,
     secrets: topics::Secrets,
+    sources: sources::Sources,
     topic_objects: DeclareTopicsRequest,
 }
 

@@ -22,13 +22,14 @@ impl Texts {
 }
 
 impl Manifests {
-    /// The memory that [`Texts::memory_bytes`] cannot foresee: each Subscription has its own copy of the Secrets that it names.
+    /// The memory that [`Texts::memory_bytes`] cannot foresee: each Subscription and source has its own copy of the Secrets that it names.
     pub fn credentials_memory_bytes(&self) -> usize {
         let of = |subscription: &DeclaredSubscription| match &subscription.target {
             Target::Http(http) => credentials_bytes(http),
             Target::Queue(_) => 0,
         };
-        TEXT_COPIES * self.topic_objects.subscriptions.iter().map(of).sum::<usize>()
+        let of_subscriptions: usize = self.topic_objects.subscriptions.iter().map(of).sum();
+        TEXT_COPIES * (of_subscriptions + self.sources.credentials_bytes)
     }
 }
 

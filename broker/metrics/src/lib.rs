@@ -16,6 +16,7 @@ pub mod queues;
 pub mod quotas;
 pub mod schedules;
 mod shards;
+pub mod sources;
 mod storage;
 pub mod topics;
 

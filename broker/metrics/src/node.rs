@@ -20,6 +20,7 @@ use super::problems::ProblemFigures;
 use super::queues::QueuesFigures;
 use super::quotas::{self, QuotaStats};
 use super::schedules::ScheduleFigures;
+use super::sources::SourceFigures;
 use super::topics::TopicsFigures;
 use super::{queues, shards, storage, topics};
 
@@ -36,6 +37,8 @@ pub struct NodeFigures {
     pub owners: Owners,
     /// The progress of its schedules.
     pub schedules: ScheduleFigures,
+    /// The sources that its queues drain.
+    pub sources: SourceFigures,
     /// Its problems, its removal counts, and when messages expire.
     pub problems: ProblemFigures,
     /// The quotas in force.
@@ -113,6 +116,7 @@ impl Collector for NodeMetrics {
             figures.delivery.families(),
             figures.owners.families(),
             figures.schedules.families(),
+            figures.sources.families(),
             figures.problems.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::grant::{GRANTS_MAX, Grant};
+use crate::moving::{QueueLink, QueueSource};
 use crate::names::{OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN};
 use crate::queue::{MAX_RECEIVE_COUNT, MAX_TIME_TO_LIVE_SECONDS, QueueSettings};
 use crate::schedule::{SCHEDULES_MAX, Schedule};
@@ -42,6 +43,22 @@ pub struct QueueDefinition {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = SCHEDULES_MAX), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub schedules: Vec<Schedule>,
+    /// A queue whose messages the broker moves into this one: a hosted SQS queue, or a Queue that agrees by `drainTo`. A crash may
+    /// repeat a message, but loses none. CMQ and SQS: no call sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<QueueSource>,
+    /// The Queue that may take all messages of this one, by naming it in `source.queueRef`. A FIFO queue then gives its other
+    /// consumers no messages. Deleting this object acts as `DeleteIfEmpty`, whatever `deletionPolicy` says. Needs the operator. CMQ
+    /// and SQS: no call sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drain_to: Option<QueueLink>,
+}
+
+impl QueueDefinition {
+    /// What deleting the object does. A queue that is being drained must neither lose its rest, nor stay behind with it.
+    pub fn deletion_in_force(&self) -> DeletionPolicy {
+        if self.drain_to.is_some() { DeletionPolicy::DeleteIfEmpty } else { self.deletion_policy }
+    }
 }
 
 /// Where a deduplication id is unique.

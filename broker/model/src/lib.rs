@@ -8,10 +8,12 @@ pub mod definition;
 pub mod grant;
 pub mod identity;
 pub mod memory;
+pub mod moving;
 pub mod names;
 pub mod protection;
 pub mod queue;
 pub mod schedule;
+pub mod secret;
 
 pub use definition::QueueDefinition;
 pub use queue::QueueSettings;

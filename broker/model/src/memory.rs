@@ -37,6 +37,8 @@ pub struct QueueMemory {
     pub queues: u64,
     /// Number of shards.
     pub shards: u16,
+    /// Bytes that the stored users of queues and topics take on top.
+    pub user_bytes: u64,
     /// Bytes that the smallest member has for them.
     pub limit_bytes: u64,
 }
@@ -45,7 +47,7 @@ impl QueueMemory {
     /// Bytes that the queues and shards take at each broker.
     pub fn needed_bytes(self) -> u64 {
         let shards = u64::from(self.shards);
-        self.queues.saturating_mul(QUEUE_BYTES + shards * PART_BYTES).saturating_add(shards * SHARD_BYTES)
+        self.queues.saturating_mul(QUEUE_BYTES + shards * PART_BYTES).saturating_add(self.other_bytes())
     }
 
     /// The lowest memory limit, in MiB, under which a broker with default flags has those bytes.
@@ -56,7 +58,12 @@ impl QueueMemory {
     /// How many queues fit.
     pub fn queues_max(self) -> u64 {
         let shards = u64::from(self.shards);
-        self.limit_bytes.saturating_sub(shards * SHARD_BYTES) / (QUEUE_BYTES + shards * PART_BYTES)
+        self.limit_bytes.saturating_sub(self.other_bytes()) / (QUEUE_BYTES + shards * PART_BYTES)
+    }
+
+    /// Bytes that do not depend on the number of queues.
+    fn other_bytes(self) -> u64 {
+        self.user_bytes.saturating_add(u64::from(self.shards) * SHARD_BYTES)
     }
 
     /// How many entries of the trash fit, for each of which every shard keeps a part. They get what the queues leave, and at least an
@@ -93,7 +100,7 @@ pub struct Shortfall(pub QueueMemory);
 
 impl fmt::Display for Shortfall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let QueueMemory { queues, shards, limit_bytes } = self.0;
+        let QueueMemory { queues, shards, limit_bytes, .. } = self.0;
         let (needed, limit, pod) =
             (self.0.needed_bytes().div_ceil(MIB), limit_bytes / MIB, self.0.memory_limit_mib());
         let plural = if shards == 1 { "" } else { "s" };
@@ -112,7 +119,12 @@ mod tests {
     use super::*;
 
     fn in_pod(mib: u64, queues: u64, shards: u16) -> QueueMemory {
-        QueueMemory { queues, shards, limit_bytes: limit_bytes(mib * MIB / MEMORY_LIMIT_PARTS) }
+        QueueMemory {
+            queues,
+            shards,
+            user_bytes: 0,
+            limit_bytes: limit_bytes(mib * MIB / MEMORY_LIMIT_PARTS),
+        }
     }
 
     #[test]
@@ -137,6 +149,13 @@ mod tests {
             let most = in_pod(mib, queues, shards).queues_max();
             assert_eq!([most, most + 1].map(|it| in_pod(mib, it, shards).check().is_ok()), [true, false]);
         }
+    }
+
+    #[test]
+    fn users_take_the_room_of_queues() {
+        let full = in_pod(256, in_pod(256, 0, 1).queues_max(), 1);
+        let used = QueueMemory { user_bytes: 50 * KIB, ..full };
+        assert_eq!((used.queues_max() + 10, used.check().is_ok()), (full.queues, false));
     }
 
     #[test]

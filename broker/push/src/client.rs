@@ -46,7 +46,7 @@ static SYSTEM_TRUST: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| {
     tls_config(roots)
 });
 
-type Pool = legacy::Client<HttpsConnector<Connector>, Full<Bytes>>;
+pub(super) type Pool = legacy::Client<HttpsConnector<Connector>, Full<Bytes>>;
 
 /// Why a push failed. The text has nothing of the response but its status.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,10 +80,7 @@ impl Client {
                 "it was restored from a backup without its credentials; declare or subscribe it again".into(),
             );
         }
-        let tls = match &settings.target.ca {
-            Some(pem) => trusting(pem)?,
-            None => SYSTEM_TRUST.clone(),
-        };
+        let tls = tls_for(settings.target.ca.as_deref())?;
         Ok(Self {
             url: url::parse(&settings.target.url)?,
             credentials: Credentials::new(&settings.target)?,
@@ -134,16 +131,16 @@ impl Client {
     fn pool(&self) -> Arc<Pool> {
         let mut current = self.pool.lock();
         current.take_if(|(_, created)| created.elapsed() > POOL_AGE_MAX);
-        let (pool, _) = current.get_or_insert_with(|| {
-            let pool = legacy::Client::builder(TokioExecutor::new())
-                .pool_timer(TokioTimer::new())
-                .pool_idle_timeout(IDLE_TIMEOUT)
-                .http1_max_buf_size(HEAD_BYTES_MAX)
-                .build(self.connector.clone());
-            (Arc::new(pool), Instant::now())
-        });
-        pool.clone()
+        current.get_or_insert_with(|| (Arc::new(pool(self.connector.clone())), Instant::now())).0.clone()
     }
+}
+
+pub(super) fn pool(connector: HttpsConnector<Connector>) -> Pool {
+    legacy::Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .http1_max_buf_size(HEAD_BYTES_MAX)
+        .build(connector)
 }
 
 fn root_cause(mut error: &(dyn Error + 'static)) -> PushError {
@@ -159,6 +156,11 @@ fn root_cause(mut error: &(dyn Error + 'static)) -> PushError {
 fn retry_after(head: &Parts) -> Option<Duration> {
     let header = head.headers.get(RETRY_AFTER).filter(|_| matches!(head.status.as_u16(), 429 | 503))?;
     retry::parse_retry_after(header.to_str().ok()?, wall_clock::now())
+}
+
+/// TLS that trusts the CA certificates in `pem`, or those of the system without it.
+pub(super) fn tls_for(pem: Option<&str>) -> Result<Arc<ClientConfig>, String> {
+    pem.map_or_else(|| Ok(SYSTEM_TRUST.clone()), trusting)
 }
 
 /// TLS that trusts only the CA certificates in `pem`.

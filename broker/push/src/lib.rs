@@ -1,4 +1,4 @@
-//! Delivers the outboxes of HTTP subscriptions to their endpoints.
+//! Delivers the outboxes of HTTP subscriptions to their endpoints, and drains the sources of queues (`pull`).
 //!
 //! Every broker runs one loop for each subscription (`delivery`). It leases as many messages as `flow` allows, posts each through `client`,
 //! and acknowledges it, schedules a `retry`, or gives it up. Subscribers choose the URL, so `connector` opens a socket only to an address
@@ -16,6 +16,7 @@ pub mod fuzzing;
 mod guard;
 mod headers;
 mod options;
+mod pull;
 mod resolver;
 mod retry;
 #[cfg(feature = "test-support")]
@@ -36,11 +37,12 @@ use resolver::Resolver;
 
 pub use headers::USER_AGENTS;
 pub use options::PushOptions;
+pub use pull::Hindrance;
 
 /// Concurrent pushes of one broker. Further ones wait in order of arrival.
 const REQUESTS_MAX: usize = 4_096;
 
-/// What the HTTP subscriptions of a broker share. Cheap to clone.
+/// What the HTTP subscriptions and the sources of a broker share. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Pusher {
     guard: Arc<Guard>,

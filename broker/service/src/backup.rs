@@ -5,6 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_base::wall_clock;
 use cmq_cluster::types::ServiceError;
+use cmq_engine::catalogue::Catalogue;
+use cmq_engine::row::RowKey;
 use cmq_engine::version::CONSISTENT_BACKUPS_SINCE;
 use cmq_replication::GroupId;
 use cmq_replication::backup::format::{Beginning, Block, BlockWriter};
@@ -133,6 +135,7 @@ impl Backup {
             put(writer.write(&Block::Group { id: copy.group(), applied: copy.applied() })).await?;
             while let Some(mut rows) = copy.next_page().await? {
                 if copy.group() == GroupId::CATALOGUE {
+                    rows.iter_mut().for_each(omit_link_keys);
                     rows.iter_mut().for_each(edit);
                 }
                 put(writer.write(&Block::Rows(rows))).await?;
@@ -140,6 +143,14 @@ impl Backup {
         }
         put(writer.end()).await?;
         Ok(bytes)
+    }
+}
+
+/// No backup has the keys of sources, or a restored copy would take the messages of production. A declaration brings them back.
+fn omit_link_keys((_, key, row): &mut Row) {
+    let edited = RowKey::decode(key).and_then(|key| Catalogue::without_link_keys(&key, row));
+    if let Some(edited) = edited.expect("this broker has just encoded the row") {
+        *row = edited.into();
     }
 }
 

@@ -86,6 +86,7 @@ impl Service {
                 () = schedules::run(&cores.queues) => {}
                 () = cores.triage.trash.run(&cores.triage) => {}
                 () = return_copies(triage) => {}
+                () = cores.monitor.keep_users() => {}
                 _ = stop.wait_for(|stop| *stop) => {}
             }
         };

@@ -12,6 +12,7 @@ mod monitor {
     mod problems;
     mod topic_traffic;
     mod trace;
+    mod users;
 }
 mod queues {
     mod changes;

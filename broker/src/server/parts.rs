@@ -13,6 +13,7 @@ use cmq_admin::trash::UNDO_SECONDS_DEFAULT;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_cluster::node::{self, Meeting};
+use cmq_cluster::recording::uses::Unstored;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::upgrade::FinishError;
 use cmq_metrics::Metrics;
@@ -21,7 +22,7 @@ use cmq_monitor::trace::Tracer;
 use cmq_net::http::limits::Limits;
 use cmq_net::tls::{self, Tls};
 use cmq_peers::Members;
-use cmq_push::Pusher;
+use cmq_push::{Hindrance, Pusher};
 use cmq_recovery::repair::{self, force};
 use cmq_replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use cmq_service::{Feed, QuotaFile, Service};
@@ -44,6 +45,8 @@ use super::signals::Signals;
 use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
 
+/// How long a broker that stops waits for the catalogue to take its users. Without a quorum it never does.
+const STORE_USERS_WITHIN: Duration = Duration::from_secs(1);
 /// Pause before a newcomer asks the others again whether it has everything.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
 
@@ -83,6 +86,8 @@ pub(super) struct Parts {
     admin_addr: Option<SocketAddr>,
     /// None: this broker runs alone.
     members: Option<Members>,
+    /// None until the node has started.
+    store: Option<DiskStore>,
 }
 
 impl Parts {
@@ -103,6 +108,7 @@ impl Parts {
             tasks: Vec::new(),
             admin_addr: None,
             members: None,
+            store: None,
         }
     }
 
@@ -202,7 +208,7 @@ impl Parts {
         if config.push_paused {
             service.topics().pause_pushes();
             tracing::warn!(
-                "all pushes to HTTP endpoints are paused: restart without --push-paused to resume"
+                "all pushes to HTTP endpoints are paused, and no source is drained: restart without --push-paused to resume"
             );
         }
         let trace_bytes = config.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
@@ -229,6 +235,7 @@ impl Parts {
         }
         let source = figures_of(service.clone(), store.clone(), budget, config.metrics_queues);
         self.metrics.node.set_source(source);
+        self.store = Some(store.clone());
         Ok((node, store, service, has_recovered))
     }
 
@@ -332,12 +339,33 @@ impl Parts {
         }
     }
 
-    /// Starts the dispatchers; returns what stops them, and their task.
+    /// Starts the dispatchers and the pullers; returns what stops them, and their task.
     fn dispatch(&self, service: &Service) -> (watch::Sender<bool>, JoinHandle<()>) {
         let (stop, stopped) = watch::channel(false);
         let pusher = self.pusher.clone();
         let push = move |outbox, settings| pusher.clone().deliver(outbox, settings);
-        (stop, tokio::spawn(service.clone().run(push, stopped)))
+        let pulling = self.pusher.clone().pull(service.queues().intakes(), self.hindrance(), stopped.clone());
+        let dispatching = service.clone().run(push, stopped);
+        let both = async move {
+            tokio::join!(dispatching, pulling);
+        };
+        (stop, tokio::spawn(both))
+    }
+
+    /// What keeps this broker from receiving at any source.
+    fn hindrance(&self) -> Hindrance {
+        let (is_paused, ready, store) = (self.config.push_paused, self.ready.subscribe(), self.store.clone());
+        Arc::new(move || {
+            if is_paused {
+                Some("the broker runs with --push-paused")
+            } else if ready.borrow().is_err() {
+                Some("this broker is not ready")
+            } else if store.as_ref().is_some_and(|store| store.room() != Room::AboveReserve) {
+                Some("the disk of this broker is full")
+            } else {
+                None
+            }
+        })
     }
 
     /// Waits for a signal or for the end of the node, and stops everything in order.
@@ -367,9 +395,19 @@ impl Parts {
         _ = self.ready.send_replace(Err(NotReady::Stopping));
         // Dispatchers need the node to finish or hand back their messages.
         stop_dispatching.send_replace(true);
-        if has_others {
-            sleep(LEAVE_WITHIN).await;
-        }
+        let keeps_users = early.is_none() && !self.config.ephemeral;
+        let store_users = |wanted: Unstored| async move {
+            if keeps_users {
+                _ = timeout(STORE_USERS_WITHIN, service.monitor().store_users(wanted)).await;
+            }
+        };
+        let leaving = async {
+            if has_others {
+                sleep(LEAVE_WITHIN).await;
+            }
+        };
+        // Now, because the others may be stopping too. The first uses of the meantime follow below.
+        tokio::join!(store_users(Unstored::All), leaving);
         // An ephemeral broker keeps nothing, so it waits for no endpoint and no client.
         if self.config.ephemeral {
             dispatching.abort();
@@ -382,6 +420,7 @@ impl Parts {
             Some(result) => result,
             None => {
                 tracing::info!("stopping: no new connections, calls in flight are answered");
+                store_users(Unstored::Due).await;
                 handle.stop();
                 ended.await
             }

@@ -84,8 +84,9 @@ fn a_full_backlog_stops_only_new_messages_of_its_namespace() {
     let usage: Value = serde_json::from_str(&broker.admin("/api/v1/quotas").1).unwrap();
     let (queues, bytes) = (json!({ "used": 1, "limit": null }), json!({ "used": 10, "limit": 10 }));
     assert_eq!(
-        usage["namespaces"][1],
-        json!({ "namespace": "shop", "queues": queues, "backlogBytes": bytes, "sendsPerSecond": null })
+        ["namespace", "queues", "backlogBytes", "sendsPerSecond"]
+            .map(|it| usage["namespaces"][1][it].clone()),
+        [json!("shop"), queues, bytes, Value::Null]
     );
 
     let receive = |queue| {

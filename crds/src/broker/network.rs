@@ -100,7 +100,8 @@ impl TrafficDistribution {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NetworkPolicy {
-    /// Other namespaces whose pods may reach the client port. Those of the Broker's own namespace always may.
+    /// Other namespaces whose pods may reach the client port. Those of the Broker's own namespace always may, and so may a Broker that
+    /// drains a Queue of that namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<NamespaceSelection>,
     /// Address ranges outside the cluster that may reach the client port, such as `203.0.113.0/24`. A load balancer that does

@@ -68,7 +68,8 @@ pub(super) fn broker_kept() -> Rule {
     once_declared(
         PROOF,
         &unchanged("brokerRef", ""),
-        "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed",
+        "brokerRef cannot be added, changed or removed: to move, declare a new Queue with source.queueRef, and name it in drainTo \
+         of this one",
     )
     .field_path(".spec")
 }
@@ -181,4 +182,47 @@ pub(super) fn kept_queue_keeps_volumes() -> Rule {
         "broker.storage.deletionPolicy is Retain where deletionPolicy is Retain: else what is to stay would be deleted",
     )
     .field_path(".broker.storage.deletionPolicy")
+}
+
+pub(super) fn one_source() -> Rule {
+    rule(
+        "!has(self.source) || has(self.source.url) != has(self.source.queueRef)",
+        "source has exactly one of url and queueRef",
+    )
+    .field_path(".source")
+}
+
+pub(super) fn source_url_has_key() -> Rule {
+    rule(
+        "!has(self.source) || !has(self.source.url) || has(self.source.secretRef)",
+        "source.url needs source.secretRef, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+    )
+    .field_path(".source.secretRef")
+}
+
+pub(super) fn source_settings_need_url() -> Rule {
+    rule(
+        "!has(self.source) || has(self.source.url) || \
+         !(has(self.source.secretRef) || has(self.source.region) || has(self.source.caRef))",
+        "source has secretRef, region and caRef only with url",
+    )
+    .field_path(".source")
+}
+
+/// The messages of a standard queue have no order to keep, and need have no group.
+pub(super) fn fifo_source() -> Rule {
+    rule(
+        "!has(self.fifo) || !has(self.source) || !has(self.source.url) || self.source.url.endsWith('.fifo')",
+        "the source of a FIFO queue is a FIFO queue, whose url ends in '.fifo'",
+    )
+    .field_path(".source.url")
+}
+
+/// So no cycle of Queues can form.
+pub(super) fn no_chain_of_moves() -> Rule {
+    rule(
+        "!has(self.drainTo) || !has(self.source) || !has(self.source.queueRef)",
+        "drainTo excludes source.queueRef: finish one move, and remove its source, before the next begins",
+    )
+    .field_path(".drainTo")
 }

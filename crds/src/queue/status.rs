@@ -2,7 +2,7 @@
 
 use cmq_model::QueueSettings;
 use cmq_model::schedule::SCHEDULES_MAX;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +64,9 @@ pub struct QueueStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = SCHEDULES_MAX))]
     pub schedules: Vec<ScheduleStatus>,
+    /// What is left at `spec.source`. Up to a minute old, and left out until the broker has reached the source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceStatus>,
     /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub renaming: bool,
@@ -71,6 +74,21 @@ pub struct QueueStatus {
     /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted: Option<Accepted>,
+}
+
+/// The messages at the source of a queue. The condition `SourceDrained` is true when there are none.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SourceStatus {
+    /// Messages that wait to be moved.
+    pub ready: i64,
+    /// Messages that a consumer or the broker has received, and not yet deleted.
+    pub in_flight: i64,
+    /// Messages that move when they are due.
+    pub delayed: i64,
+    /// When the broker last moved a message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_move_time: Option<Time>,
 }
 
 /// Names the Secret by which programs use the queue.

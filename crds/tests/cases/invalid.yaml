@@ -526,3 +526,45 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: short-deadline}
 spec: {schedules: [{name: a, cron: "@daily", body: a, startingDeadlineSeconds: 59}]}
+---
+# spec.source: exactly one of url and queueRef
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: empty-source}
+spec: {source: {}}
+---
+# spec.source: exactly one of url and queueRef
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: two-sources}
+spec: {source: {url: "https://sqs.example/1/jobs", secretRef: {name: aws}, queueRef: {name: jobs}}}
+---
+# spec.source.secretRef: needs source.secretRef
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: source-without-key}
+spec: {source: {url: "https://sqs.example/1/jobs"}}
+---
+# spec.source: only with url
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: agreed-source-with-key}
+spec: {source: {queueRef: {name: jobs}, secretRef: {name: aws}}}
+---
+# spec.source.url: without user, password, query
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: source-with-query}
+spec: {source: {url: "https://sqs.example/1/jobs?a=b", secretRef: {name: aws}}}
+---
+# spec.source.url: is a FIFO queue
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: standard-source.fifo}
+spec: {fifo: {}, source: {url: "https://sqs.example/1/jobs", secretRef: {name: aws}}}
+---
+# spec.drainTo: excludes source.queueRef
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: chain-of-moves}
+spec: {source: {queueRef: {name: a}}, drainTo: {name: b}}

@@ -302,3 +302,18 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: default-binding}
 spec: {bindingCredentials: ServiceAccount}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: bridged}
+spec: {source: {url: "https://sqs.example/1/jobs", secretRef: {name: aws}, region: eu-west-3, caRef: {name: ca, key: ca.crt}}, drainTo: {name: next}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: bridged.fifo}
+spec: {fifo: {}, source: {url: "https://sqs.example/1/jobs.fifo", secretRef: {name: aws}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: moved}
+spec: {source: {queueRef: {name: jobs, namespace: billing}}}

@@ -54,6 +54,8 @@ nameReference:
   fieldSpecs:
   - {group: cmq.dev, kind: Queue, path: spec/brokerRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/deadLetter/queueRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/drainTo/name}
+  - {group: cmq.dev, kind: Queue, path: spec/source/queueRef/name}
   - {group: cmq.dev, kind: Subscription, path: spec/deadLetter/queueRef/name}
   - {group: cmq.dev, kind: Subscription, path: spec/queueRef/name}
   - {group: cmq.dev, kind: Topic, path: spec/brokerRef/name}
@@ -105,6 +107,8 @@ nameReference:
   - {group: cmq.dev, kind: Queue, path: spec/broker/restore/s3/caSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/restore/s3/credentialsSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/tls/client/secretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/source/caRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/source/secretRef/name}
   - {group: cmq.dev, kind: Subscription, path: spec/http/authorizationSecretRef/name}
   - {group: cmq.dev, kind: Subscription, path: spec/http/caRef/name}
   - {group: cmq.dev, kind: Subscription, path: spec/http/signingSecretRef/name}

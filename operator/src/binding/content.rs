@@ -63,7 +63,7 @@ impl Target<'_> {
         ];
         entries.extend(match *destination {
             Destination::Queue { name } => {
-                let url = format!("{address}/{}/{name}", account(broker));
+                let url = queue_url(broker, at, name);
                 [
                     ("AWS_ENDPOINT_URL_SQS", address),
                     ("QUEUE_NAME", name.into()),
@@ -142,6 +142,11 @@ impl Target<'_> {
 pub(crate) fn address(broker: &Broker, at: &Key) -> String {
     let said = broker.status.as_ref().and_then(|status| status.address.clone());
     said.unwrap_or_else(|| names::client_address(&at.name, &at.namespace, broker.spec.tls.client.is_some()))
+}
+
+/// The URL of the queue that a Broker has under this name.
+pub(crate) fn queue_url(broker: &Broker, at: &Key, name: &str) -> String {
+    format!("{}/{}/{name}", address(broker, at), account(broker))
 }
 
 fn account(broker: &Broker) -> &str {

@@ -1,11 +1,14 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
+use std::time::Duration;
+
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt};
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::access::{self, IssuerKeys};
 use super::observe::Observed;
@@ -32,6 +35,9 @@ mod traffic;
 
 pub(super) use evict::{end_pod, restart_pods};
 
+/// Wait at most for the first list of Queues. If it comes later, it wakes the Broker.
+const QUEUES_LISTED_WITHIN: Duration = Duration::from_secs(5);
+
 /// Takes every step that can be taken now.
 pub(super) async fn advance(
     context: &Context,
@@ -46,6 +52,11 @@ pub(super) async fn advance(
     model.has_open_revision = served.pod.as_ref().is_some_and(open::is_open);
     model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.settings.cap_volumes);
     model.cluster_domain = context.settings.cluster_domain;
+    if broker.spec.network_policy.is_some() {
+        // An operator that has just started must not shut out a puller that it does not know yet.
+        _ = timeout(QUEUES_LISTED_WITHIN, context.queues.filled()).await;
+        model.pullers = context.neighbours.pullers(&model.key());
+    }
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let served_pod = served.pod.as_ref();

@@ -201,7 +201,7 @@ fn appended(file: &str, old: &[KeyEntry], new: &[Value]) -> String {
 }
 
 /// So many random bytes, as hexadecimal digits.
-pub(super) fn random_hex(bytes: usize) -> String {
+pub(crate) fn random_hex(bytes: usize) -> String {
     let mut bytes = vec![0; bytes];
     let random = crate::pki::crypto_provider().secure_random;
     random.fill(&mut bytes).expect("the system has a source of random bytes");

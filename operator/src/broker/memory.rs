@@ -123,7 +123,7 @@ mod tests {
     /// Pods with 5,000 queues on 4 shards, which need a limit of 276Mi. On 64 shards they need 3796Mi.
     fn pods(limit: &str) -> (Observed, PodSpec) {
         let limit_bytes = limit_bytes(byte_size(limit).unwrap() / MEMORY_LIMIT_PARTS);
-        let queue_memory = Some(QueueMemory { queues: 5_000, shards: 4, limit_bytes });
+        let queue_memory = Some(QueueMemory { queues: 5_000, shards: 4, user_bytes: 0, limit_bytes });
         let said = [(0, MembersAnswer { queue_memory, ..MembersAnswer::default() })].into();
         let container = json!({ "name": names::CONTAINER, "resources": { "limits": { "memory": limit } } });
         (Observed { said, ..Observed::default() }, from_value(json!({ "containers": [container] })).unwrap())

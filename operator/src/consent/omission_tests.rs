@@ -44,6 +44,7 @@ const HARMLESS: &[(&str, &str)] = &[
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
          receivesPerSecond http/maxConcurrency access/mayCreate storage/encrypted",
     ),
+    ("a move stops, and each message stays where it is", "source/* drainTo/*"),
     ("a replay goes on, or one that reaches further takes its place", "replay/*"),
     ("the Secret gets its default name, and programs that run keep their credentials", "bindingSecretName"),
     ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),

@@ -252,6 +252,16 @@ fn a_grant_keeps_its_namespace_while_another_is_revoked() {
 }
 
 #[test]
+fn a_move_ends_while_the_rest_waits() {
+    let source = json!({ "url": "http://127.0.0.1/1/jobs", "secretRef": { "name": "aws" } });
+    let spec = json!({ "rewindSeconds": 60, "drainTo": { "name": "next" }, "source": source });
+    let old = recorded(applied("Queue", &spec, &Value::Null).unwrap(), &Value::Null);
+    let new = recorded(applied("Queue", &json!({}), &old).unwrap(), &Value::Null);
+    assert_eq!(new["spec"]["rewindSeconds"], 60);
+    assert!(new["spec"]["drainTo"].is_null() && new["spec"]["source"].is_null());
+}
+
+#[test]
 fn a_successor_cannot_use_a_used_consent() {
     let stale = json!({ "metadata": { "annotations": { ALLOW_REMOVAL: "rewindSeconds" } } });
     let plain = applied("Queue", &json!({}), &stale).unwrap();

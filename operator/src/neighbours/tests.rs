@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::fixtures::{broker, dead_letters, queue};
+use crate::fixtures::{broker, dead_letters, drainable, queue};
 
 fn key(name: &str) -> Key {
     Key::new("shop", name)
@@ -43,6 +43,41 @@ fn queues_are_found_by_what_they_share() {
     assert_eq!(neighbours.0.read().queues.len(), 4);
     let facts = neighbours.get(&key("orders")).unwrap();
     assert_eq!((facts.dead_letter, facts.own_broker, facts.fifo), (Some(key("dead")), false, false));
+}
+
+#[test]
+fn both_ends_of_a_move_wake_each_other_and_only_their_agreement_counts() {
+    let puller = |name: &str| {
+        let spec = json!({ "brokerRef": { "name": name }, "source": { "queueRef": { "name": "old" } } });
+        let mut new = queue(name, 1, spec);
+        new.metadata.finalizers = Some(vec![crate::labels::FINALIZER.into()]);
+        new
+    };
+    let old = queue("old", 0, json!({ "drainTo": { "name": "new" } }));
+    let (neighbours, mut part) = known(std::slice::from_ref(&old));
+    assert!(neighbours.note_queue(&mut part, &Event::Apply(puller("stranger"))).queues.is_empty());
+    let concerned = neighbours.note_queue(&mut part, &Event::Apply(puller("new")));
+    assert_eq!(woken(&concerned), ["old"]);
+    assert!(concerned.brokers.contains(&key("main")));
+    assert!(neighbours.pullers(&key("main")).is_empty(), "the Broker has not taken the key");
+    assert_eq!(woken(&neighbours.note_queue(&mut part, &Event::Apply(drainable(old)))), ["new"]);
+    assert_eq!(neighbours.pullers(&key("main")), BTreeSet::from([key("new")]));
+    assert_eq!(woken(&neighbours.note_broker(&mut part, &Event::Apply(broker("main")))), ["new", "old"]);
+    let revoked = drainable(queue("old", 0, json!({})));
+    assert_eq!(woken(&neighbours.note_queue(&mut part, &Event::Apply(revoked))), ["new"]);
+    assert!(neighbours.pullers(&key("main")).is_empty());
+}
+
+#[test]
+fn a_team_cannot_open_the_network_policy_of_a_shared_broker() {
+    let shared = json!({ "name": "shared", "namespace": "platform" });
+    let old = drainable(queue("old", 0, json!({ "brokerRef": shared, "drainTo": { "name": "new" } })));
+    let mut new = queue("new", 1, json!({ "source": { "queueRef": { "name": "old" } } }));
+    new.metadata.finalizers = Some(vec![crate::labels::FINALIZER.into()]);
+    let (neighbours, _) = known(&[old, new]);
+    let shared = Key::new("platform", "shared");
+    assert_eq!(neighbours.get(&key("old")).unwrap().broker, shared);
+    assert!(neighbours.pullers(&shared).is_empty());
 }
 
 #[test]

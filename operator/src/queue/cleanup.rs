@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_admin::QueueSummary;
+use cmq_admin::{GrantsRequest, HandoverKind, QueueSummary};
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::{DeletionPolicy, Queue};
 use futures_util::future::join_all;
@@ -13,14 +13,14 @@ use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, Wit
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::namespaces::is_shut_out;
-use crate::queue_state::{Home, was_declared};
+use crate::queue_state::{Home, drain_target, is_drainable, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Lineage};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
-use crate::{binding, broker_state, finalizer, labels, namespaces, topics};
+use crate::{binding, broker_state, finalizer, grants, labels, namespaces, topics};
 
 /// Names in a message at most.
 const NAMES_MAX: usize = 5;
@@ -32,6 +32,8 @@ struct Facts {
     broker: Key,
     forced: bool,
     policy: DeletionPolicy,
+    /// The Queue of `drainTo`. Kept volumes are of no use to it, so the deletion never gives up on the broker.
+    drain_to: Option<Key>,
     own_broker: bool,
     state: BrokerState,
     /// See [`broker_state::engine_waits`].
@@ -196,7 +198,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
         let source = context.queues.get(source);
-        source.is_some_and(|source| source.spec.definition.deletion_policy == DeletionPolicy::Retain)
+        source.is_some_and(|source| source.spec.definition.deletion_in_force() == DeletionPolicy::Retain)
     };
     // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
     let lacks_rule = |source: &Key| {
@@ -219,7 +221,8 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     };
     Ok(Facts {
         forced,
-        policy: queue.spec.definition.deletion_policy,
+        policy: queue.spec.definition.deletion_in_force(),
+        drain_to: drain_target(queue),
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         engine_waits: broker.as_ref().and_then(broker_state::engine_waits),
@@ -269,7 +272,9 @@ fn plan(facts: &Facts) -> Step {
         _ if facts.forced => {
             return done(
                 Reason::ForceDeleted,
-                format!("whatever is on Broker {broker} was left as it is; only its schedules end"),
+                format!(
+                    "whatever is on Broker {broker} was left as it is; only its schedules and its source end"
+                ),
             );
         }
         BrokerState::Missing => {
@@ -284,6 +289,11 @@ fn plan(facts: &Facts) -> Step {
         BrokerState::Stopped if facts.is_renamed => {
             let detail =
                 format!("Broker {broker} is stopped, and cannot hand the queue over to the renamed Queue");
+            return blocked(Verdict::resting(Reason::BrokerStopped, detail));
+        }
+        BrokerState::Stopped if facts.drain_to.is_some() && !facts.namespace_goes => {
+            let detail =
+                format!("Broker {broker} is stopped, so no message moves to the Queue of spec.drainTo");
             return blocked(Verdict::resting(Reason::BrokerStopped, detail));
         }
         BrokerState::Stopped
@@ -339,6 +349,7 @@ fn plan(facts: &Facts) -> Step {
 
 /// The change that ends a deletion without a loss, so that the manifest can be applied again.
 fn way_back(facts: &Facts) -> String {
+    let drain = if facts.drain_to.is_some() { "remove spec.drainTo, " } else { "" };
     let volumes = match (facts.volumes_stay, facts.own_broker) {
         (true, _) => String::new(),
         (false, true) => "spec.broker.storage.deletionPolicy and ".into(),
@@ -348,7 +359,7 @@ fn way_back(facts: &Facts) -> String {
         ),
     };
     format!(
-        "If the deletion is a mistake, set {volumes}spec.deletionPolicy to Retain, and then apply the Queue again"
+        "If the deletion is a mistake, {drain}set {volumes}spec.deletionPolicy to Retain, and then apply the Queue again"
     )
 }
 
@@ -406,6 +417,12 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
     let answer = context.batcher.withdraw(&pods, ask(facts.policy)).await;
     let answer = match answer {
         Ok(withdrawn) if waits_in_vain(facts, &withdrawn) => {
+            // The broker keeps no queue while its drain key is in force.
+            if is_drainable(queue)
+                && let Err(error) = grants::send(context, &facts.broker, &revocation(&facts.key)).await
+            {
+                return unanswered(facts, &error);
+            }
             context.batcher.withdraw(&pods, ask(DeletionPolicy::Retain)).await
         }
         answer => answer,
@@ -422,6 +439,18 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
             context.call_failed(&facts.broker, &error);
             unanswered(facts, &error)
         }
+    }
+}
+
+/// Ends the drain key of a Queue, and nothing else.
+fn revocation(key: &Key) -> GrantsRequest {
+    GrantsRequest {
+        kind: HandoverKind::Queue,
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        end_drain: true,
+        keep_grants: true,
+        ..GrantsRequest::default()
     }
 }
 
@@ -525,7 +554,12 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
                     format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
                 )
             }
-            _ => blocked(Reason::NotEmpty, format!("{wire_name} holds messages. {}", way_back(facts))),
+            _ => match &facts.drain_to {
+                Some(target) => {
+                    blocked(Reason::AwaitsDrain, format!("{wire_name} holds messages for Queue {target}"))
+                }
+                None => blocked(Reason::NotEmpty, format!("{wire_name} holds messages. {}", way_back(facts))),
+            },
         },
     }
 }
@@ -542,7 +576,7 @@ fn unanswered(facts: &Facts, error: &CallError) -> Cleanup {
     }
     let nothing_to_lose = facts.policy == DeletionPolicy::Retain
         || (facts.own_broker && (facts.policy == DeletionPolicy::Delete || facts.volumes_stay));
-    if nothing_to_lose && facts.waited >= PATIENCE && facts.leaving.is_empty() {
+    if nothing_to_lose && facts.drain_to.is_none() && facts.waited >= PATIENCE && facts.leaving.is_empty() {
         return Cleanup::Done(Reason::BrokerGone, format!("the broker was not told: {error}"));
     }
     Cleanup::Blocked(Verdict::of_call(error))

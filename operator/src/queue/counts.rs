@@ -138,11 +138,12 @@ async fn walk(context: &Context, broker: &Key) {
         if !context.connector.info(pod).await.is_ok_and(|info| info.ready) {
             continue;
         }
-        match read(context, pod, &known).await {
-            Ok(queues) => {
+        match read(context, broker, pod, &known).await {
+            Ok((queues, strays)) => {
                 let changed = changed(context, broker, &queues);
                 context.counts.update(broker, |walk| walk.queues = queues);
                 changed.into_iter().for_each(|queue| context.wake_queue(queue));
+                orphans::end_work(context, broker, strays).await;
                 walk_retained(context, broker, pod).await;
                 return walk_schedules(context, broker, pod, &known).await;
             }
@@ -185,25 +186,31 @@ async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known
             context.wake_queue(key);
         }
     }
-    orphans::end_schedules(context, broker, candidates).await;
+    orphans::end_work(context, broker, candidates).await;
 }
 
 /// The counts by the objects that declare the queues: another team may want a name that is taken. Only `known` objects are kept,
-/// for a pod may run any image, and list what it likes.
+/// for a pod may run any image, and list what it likes. Also returns the owners of sources that may be [`orphans`].
 async fn read(
     context: &Context,
+    broker: &Key,
     pod: &PodAddress,
     known: &HashSet<Key>,
-) -> Result<HashMap<Key, Coarse>, CallError> {
-    if known.is_empty() {
-        return Ok(HashMap::new());
-    }
+) -> Result<(HashMap<Key, Coarse>, Vec<Key>), CallError> {
+    let strays = Mutex::new(Vec::new());
     // Queues that clients made themselves have no object to show their counts.
     let ours = |queue: &QueueSummary| {
-        let key = object_of(queue).filter(|key| known.contains(key))?;
-        Some((key, Coarse::from(&queue.counts)))
+        let key = object_of(queue)?;
+        if queue.source.is_some() && orphans::is_candidate(context, broker, &key) {
+            let mut strays = strays.lock();
+            if strays.len() < orphans::CANDIDATES_MAX {
+                strays.push(key.clone());
+            }
+        }
+        known.contains(&key).then(|| (key, Coarse::from(queue)))
     };
-    list(context, pod, ours).await
+    let queues: HashMap<Key, Coarse> = list(context, pod, ours).await?;
+    Ok((queues, strays.into_inner()))
 }
 
 /// What `keep` takes of each queue that a pod lists.
@@ -240,7 +247,8 @@ fn changed(context: &Context, broker: &Key, queues: &HashMap<Key, Coarse>) -> Ve
         let late = condition::find(&status.conditions, ConditionType::ConsumersLate);
         let shown = (status.backlog, &status.oldest, late.map(|late| late.message.clone()));
         let found = (Some(coarse.backlog), &coarse.oldest, late_consumers(&queue, coarse));
-        (shown != found).then_some(key)
+        let source_before = context.counts.get(broker, &key).and_then(|before| before.source);
+        (shown != found || source_before != coarse.source).then_some(key)
     };
     on_broker.filter_map(differs).collect()
 }

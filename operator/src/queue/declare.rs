@@ -1,18 +1,22 @@
 //! Telling the broker what a queue should be.
 
+use cmq_admin::moving::Drain;
 use cmq_admin::{GrantsRequest, HandoverKind};
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::{DeadLetter, Queue, QueueSpec};
 use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
-use super::status;
+use super::links::{Link, Links, is_linked};
 use super::validate::DeadLetters;
+use super::{source, status};
 use crate::admin::{Change, Declared, Problem, ProblemCode};
-use crate::broker_state::{engine_waits, is_stopped, lacks_shards, require_version_6, serves};
+use crate::broker_state::{
+    engine_waits, is_stopped, lacks_shards, lacks_version_6, require_version_6, serves,
+};
 use crate::context::Context;
 use crate::naming::Claim;
-use crate::queue_state::{Home, broker_of, has_schedules, was_declared};
+use crate::queue_state::{Home, broker_of, drain_target, has_schedules, was_declared};
 use crate::reason::Reason;
 use crate::succession::Lineage;
 use crate::verdict::{Kind, Verdict};
@@ -50,11 +54,18 @@ pub(super) fn gate(queue: &Queue, home: &Home, broker: &Broker) -> Result<(), Ve
     if let Some(verdict) = engine_waits(broker) {
         return Err(verdict);
     }
-    if queue.spec.definition.settings.receives_per_second.is_some() {
-        require_version_6("receivesPerSecond", broker)?;
+    let definition = &queue.spec.definition;
+    for (field, is_set) in [
+        ("receivesPerSecond", definition.settings.receives_per_second.is_some()),
+        ("source", definition.source.is_some()),
+        ("drainTo", definition.drain_to.is_some()),
+    ] {
+        if is_set {
+            require_version_6(field, broker)?;
+        }
     }
     // Its message groups stay for good on the shards that there are when it is created.
-    let has_groups = queue.spec.definition.fifo.is_some() || queue.spec.definition.settings.groups.is_some();
+    let has_groups = definition.fifo.is_some() || definition.settings.groups.is_some();
     if has_groups && lacks_shards(broker) && !was_declared(queue) {
         let detail = format!("the queue is created when Broker {key} has all its shards");
         return Err(Verdict::waiting(Reason::Scaling, detail));
@@ -76,30 +87,50 @@ pub(super) fn claim_name(context: &Context, queue: &Queue, broker: &Key) -> Resu
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
 }
 
-/// Declares only the grants of a queue that drains, or whose spec is refused. Schedules end if the Queue is deleted or shut out.
+/// Declares only the grants and the drain key of a queue that is being deleted, or whose spec is refused. Schedules end if the Queue is
+/// deleted or shut out, and a source also when it cannot be resolved any more. Returns the links that the broker has taken.
 pub(super) async fn enforce_grants(
     context: &Context,
     queue: &Queue,
     lineage: &Lineage<Queue>,
     verdict: &mut Verdict,
-) {
-    let (key, broker) = (Key::of(queue), broker_of(queue));
+) -> Links {
+    if !was_declared(queue) {
+        return Links::default();
+    }
+    let (key, at) = (Key::of(queue), broker_of(queue));
+    let broker = context.brokers.get(&at);
     // The successor of a renamed Queue carries its schedules on.
     let is_ending = queue.metadata.deletion_timestamp.is_some() && matches!(lineage, Lineage::Alone);
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
-    if was_declared(queue)
-        && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))
-    {
-        let request = GrantsRequest {
-            kind: HandoverKind::Queue,
-            namespace: key.namespace.to_string(),
-            name: key.name.to_string(),
-            grants: queue.spec.definition.grants.clone(),
-            end_schedules,
-            ..GrantsRequest::default()
+    let mut links = match broker.as_deref().filter(|broker| !lacks_version_6(broker)) {
+        // A Queue with links polls, and so tries again.
+        Some(broker) => Links::read(context, queue, broker).await.unwrap_or_default(),
+        None => Links::default(),
+    };
+    if links.source.open().is_some() {
+        // Only a declaration sets a source. What a deleted queue pulled would be deleted with it.
+        links.source = match is_ending {
+            true => Link::Broken(Verdict::waiting(Reason::Deleting, "")),
+            false => Link::Unknown,
         };
-        grants::enforce(context, &broker, &request, verdict).await;
     }
+    if !end_schedules && links == Links::default() && broker.is_none_or(|broker| broker.spec.is_anonymous()) {
+        return links;
+    }
+    let drain = drain_target(queue).zip(links.drain.open().cloned());
+    let request = GrantsRequest {
+        kind: HandoverKind::Queue,
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        grants: queue.spec.definition.grants.clone(),
+        end_schedules,
+        end_source: links.source.ends(),
+        end_drain: links.drain.ends(),
+        drain: drain.map(|(to, secret)| Drain { to: to.to_string(), secret }),
+        ..GrantsRequest::default()
+    };
+    if grants::enforce(context, &at, &request, verdict).await { links } else { Links::default() }
 }
 
 /// Whether a Queue may take over what exists on a Broker. In another namespace that can be what another team kept there, so the
@@ -120,7 +151,14 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
     (spec.broker, spec.broker_ref) = (None, Some(broker_ref));
     (spec.binding_secret_name, spec.binding_credentials) = (None, None);
     let adopt = may_adopt && labels::is_on(queue, labels::ADOPT);
-    DeclaredQueue { namespace: key.namespace.to_string(), name: key.name.to_string(), adopt, spec }
+    DeclaredQueue {
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        adopt,
+        spec,
+        source: None,
+        drain_secret: None,
+    }
 }
 
 /// The declaration while the dead-letter queue of the spec is missing: with the one that is `in_force`, or with none.
@@ -133,7 +171,7 @@ fn fallback(whole: &DeclaredQueue, in_force: Option<&str>) -> DeclaredQueue {
 }
 
 /// Declares a queue. A missing dead-letter queue holds up no other change, and never removes a policy that works.
-/// If the broker accepts the queue, `stored_name` becomes its name there.
+/// If the broker accepts the queue, `stored_name` becomes its name there, and `links` what it has of a move.
 pub(super) async fn declare(
     context: &Context,
     queue: &Queue,
@@ -141,6 +179,7 @@ pub(super) async fn declare(
     dead_letters: &DeadLetters,
     namespace_uid: Option<&str>,
     stored_name: &mut String,
+    links: &mut Links,
 ) -> Outcome {
     let may_adopt = may_adopt(queue, broker);
     let pods = match context.pods(&broker_of(queue)).await {
@@ -151,22 +190,39 @@ pub(super) async fn declare(
         DeadLetters::AsDeclared => None,
         DeadLetters::Missing(target) => Some(format!("Queue {target} does not exist")),
     };
-    let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
-    let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
-    let mut answer = context.batcher.declare(&pods, first, namespace_uid).await;
-    if missing.is_none()
-        && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
-            &answer
-    {
-        missing = Some(message.clone());
-        answer = context.batcher.declare(&pods, fallback(&whole, in_force), namespace_uid).await;
-    }
+    let mut wanted = match Links::read(context, queue, broker).await {
+        Ok(wanted) => wanted,
+        Err(verdict) => return Outcome { verdict, news: None },
+    };
+    let in_force = status::dead_letter_queue(queue);
+    let mut told = wanted.source.open().cloned().or_else(|| source::without_key(queue));
+    // Each further call leaves out one more part that the broker has refused.
+    let answer = loop {
+        let whole = DeclaredQueue {
+            source: told.clone(),
+            drain_secret: wanted.drain.open().cloned(),
+            ..request(queue, may_adopt)
+        };
+        let asked = if missing.is_none() { whole } else { fallback(&whole, in_force) };
+        let answer = context.batcher.declare(&pods, asked, namespace_uid).await;
+        let Ok((Declared::Refused(problem), _)) = &answer else { break answer };
+        match problem.code {
+            ProblemCode::DeadLetterMissing if missing.is_none() => missing = Some(problem.message.clone()),
+            ProblemCode::Invalid if told.is_some() => {
+                (told, wanted.source) = (None, Link::Broken(Verdict::of_problem(problem)));
+            }
+            _ => break answer,
+        }
+    };
     match answer {
         Ok((declared, name)) => {
             if !matches!(declared, Declared::Refused(_)) {
                 *stored_name = name.unwrap_or_else(|| queue.wire_name().to_owned());
+                *links = wanted;
             }
-            if matches!(declared, Declared::Changed(_)) && has_schedules(queue) {
+            if matches!(declared, Declared::Changed(_))
+                && (has_schedules(queue) || links.source.open().is_some())
+            {
                 context.counts.hasten(&broker_of(queue));
             }
             outcome(queue, may_adopt, missing, &declared)
@@ -219,7 +275,8 @@ fn outcome(queue: &Queue, may_adopt: bool, missing: Option<String>, declared: &D
         Some(Change::Created) if drifted => {
             Some((Reason::DriftCorrected, format!("{name} was missing on the broker, and was created again")))
         }
-        Some(Change::Updated) if drifted => {
+        // A source and a drain key also change with Secrets, and with the other Queue.
+        Some(Change::Updated) if drifted && !is_linked(queue) => {
             Some((Reason::DriftCorrected, format!("{name} was not as declared, and is again")))
         }
         Some(Change::Created) => Some((Reason::Declared, format!("{name} was made on the broker"))),

@@ -10,6 +10,7 @@ use serde_json::json;
 use super::inheritance::{is_unassigned, namesakes};
 use crate::apply;
 use crate::context::Context;
+use crate::default_broker::Placeable;
 use crate::labels::{self, ADOPT, ADOPTED, FORCE_DELETE, INSTANCE, VOLUME};
 use crate::neighbours::Concerned;
 use crate::queue_state::{broker_of, was_declared};
@@ -22,10 +23,16 @@ const RETAINED_QUEUE: &str = "cmq.dev/retained-queue";
 
 /// Why a Queue with the policy `Delete` goes only when it is empty: whoever renames it expects to keep the messages.
 pub(super) fn hold(context: &Context, queue: &Queue) -> Option<Verdict> {
-    if queue.spec.definition.deletion_policy != DeletionPolicy::Delete {
+    if queue.spec.definition.deletion_in_force() != DeletionPolicy::Delete {
         return None;
     }
-    let successor = successors(context, queue).into_iter().min()?;
+    // A source keeps a Queue from taking over, on a shared Broker too.
+    let with_source = queue.homonyms(context).into_iter().filter(|new| {
+        new.spec.definition.source.is_some()
+            && new.metadata.deletion_timestamp.is_none()
+            && new.creation_timestamp() > queue.creation_timestamp()
+    });
+    let successor = with_source.map(|new| Key::of(&new)).chain(successors(context, queue)).min()?;
     let detail = format!("Queue {successor} did not take over; {}", how_to_drain(queue));
     Some(Verdict::waiting(Reason::RenameMissed, detail))
 }
@@ -91,6 +98,7 @@ fn successors(context: &Context, queue: &Queue) -> Vec<Key> {
 
 fn replaces(context: &Context, new: &Queue, old: &Queue) -> bool {
     was_declared(old)
+        && old.spec.definition.drain_to.is_none()
         && old.metadata.deletion_timestamp.is_some()
         && new.metadata.deletion_timestamp.is_none()
         && new.creation_timestamp() > old.creation_timestamp()

@@ -1,9 +1,10 @@
-//! Ends the schedules that no reconcile would end: those of a Queue that went without a withdrawal, or is paused in a namespace that
-//! its Broker no longer serves. The queue, its messages and its grants stay, and the next declaration brings the schedules back.
+//! Ends the schedules and sources that no reconcile would end: those of a Queue that went without a withdrawal, or is paused in a
+//! namespace that its Broker no longer serves. The queue, its messages and its grants stay, and the next declaration brings the rest back.
 
 use cmq_admin::{GrantsRequest, HandoverKind};
 use cmq_crds::queue::Queue;
 
+use crate::broker_state::lacks_version_6;
 use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::queue_state::{Home, was_declared};
@@ -16,7 +17,7 @@ pub(super) const CANDIDATES_MAX: usize = 10_000;
 /// Bytes of the name of an object at most.
 const NAME_BYTES_MAX: usize = 253;
 
-/// Whether the watch shows no Queue that looks after the schedules which a Broker has for `owner`.
+/// Whether the watch shows no Queue that looks after the queue which a Broker has for `owner`.
 pub(super) fn is_candidate(context: &Context, broker: &Key, owner: &Key) -> bool {
     is_name(&owner.namespace)
         && is_name(&owner.name)
@@ -26,35 +27,40 @@ pub(super) fn is_candidate(context: &Context, broker: &Key, owner: &Key) -> bool
             .is_none_or(|queue| labels::is_paused(&*queue) || is_elsewhere(&queue, broker))
 }
 
-/// Ends the schedules of those candidates that prove to be orphans. The next walk retries what fails.
-pub(super) async fn end_schedules(context: &Context, broker: &Key, candidates: Vec<Key>) {
+/// Ends the schedules, the source and the drain key of those candidates that prove to be orphans. The next walk retries what fails.
+pub(super) async fn end_work(context: &Context, broker: &Key, candidates: Vec<Key>) {
     for queue in candidates {
         match is_orphan(context, broker, &queue).await {
             Ok(true) => end(context, broker, queue).await,
             Ok(false) => {}
             Err(error) => {
-                tracing::warn!(%broker, %queue, %error, "cannot check whether a Queue still declares its schedules")
+                tracing::warn!(%broker, %queue, %error, "cannot check whether a Queue still declares its queue")
             }
         }
     }
 }
 
 async fn end(context: &Context, broker: &Key, queue: Key) {
+    let has_links = context.brokers.get(broker).is_some_and(|broker| !lacks_version_6(&broker));
     let request = GrantsRequest {
         kind: HandoverKind::Queue,
         namespace: queue.namespace.to_string(),
         name: queue.name.to_string(),
         end_schedules: true,
+        end_source: has_links,
+        end_drain: has_links,
         keep_grants: true,
         ..GrantsRequest::default()
     };
     match grants::send(context, broker, &request).await {
-        Ok(()) => tracing::info!(%broker, %queue, "ended the schedules of a Queue that is gone or shut out"),
+        Ok(()) => {
+            tracing::info!(%broker, %queue, "ended the schedules and source of a Queue that is gone or shut out")
+        }
         Err(error) => {
-            tracing::warn!(%broker, %queue, %error, "cannot end the schedules of a Queue that is gone or shut out")
+            tracing::warn!(%broker, %queue, %error, "cannot end the schedules and source of a Queue that is gone or shut out")
         }
     }
-    // A Queue that was created meanwhile has to declare its schedules again.
+    // A Queue that was created meanwhile has to declare them again.
     context.wake_queue(queue);
 }
 

@@ -8,7 +8,8 @@ use cmq_crds::queue::{Queue, QueueStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::{declare, inheritance};
+use super::links::{self, Link, Links};
+use super::{declare, inheritance, link_status};
 use crate::binding::{Standing, address};
 use crate::broker_state;
 use crate::broker_state::{backup_trouble, enforces_grants, is_closing, ready_reason, volume_trouble};
@@ -42,6 +43,8 @@ pub(super) struct Found<'a> {
     pub coarse: Option<Coarse>,
     /// Why the newest spec is not in force, if it waits for consent.
     pub pending_consent: Option<Verdict>,
+    /// What the broker has just taken of a move.
+    pub links: Links,
 }
 
 /// The status to write.
@@ -52,7 +55,7 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     let broker = found.broker.filter(|_| found.verdict.reason != Reason::NamespaceNotAllowed);
     let own = broker.filter(|_| home.is_own()).and_then(|broker| broker.status.as_ref());
     let coarse = found.coarse.clone().or_else(|| {
-        Some(Coarse { backlog: before.backlog?, oldest: before.oldest.clone(), late_work_seconds: None })
+        Some(Coarse { backlog: before.backlog?, oldest: before.oldest.clone(), ..Coarse::default() })
     });
     let mut findings = findings(queue, home, &before.conditions, found);
     findings
@@ -73,6 +76,10 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     if let Some(pending) = &found.pending_consent {
         pending.stall(&mut findings);
     }
+    let report = found.coarse.as_ref().and_then(|coarse| coarse.source.as_ref());
+    let is_counted = broker.is_some_and(broker_state::serves);
+    let (drained, source) = link_status::source(queue, &found.links.source, report, is_counted);
+    findings.extend(drained.into_iter().chain(link_status::drainable(queue, &found.links.drain)));
     let attributes = attributes(queue, found.verdict).or(before.attributes);
     QueueStatus {
         observed_generation: Some(generation),
@@ -89,6 +96,7 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
         ready_replicas: own.and_then(|status| status.ready_replicas),
         selector: own.and_then(|status| status.selector.clone()),
         schedules: before.schedules,
+        source,
         accepted: before.accepted,
     }
 }
@@ -135,7 +143,10 @@ pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> 
     };
     let reason = if may_revoke { Reason::RevocationPaused } else { Reason::Paused };
     let verdict = Verdict { reason, ..Verdict::paused() };
-    let findings = verdict.findings(situation, &verdict.message());
+    let mut findings = verdict.findings(situation, &verdict.message());
+    findings.extend(
+        link_status::uncounted(queue).into_iter().chain(link_status::drainable(queue, &Link::Unknown)),
+    );
     status.conditions = condition::merge(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
     status
@@ -151,7 +162,8 @@ fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
     let is_in_force = (was_in_sync(queue) || is_unchanged)
         && !(Home::of(queue).is_own() && ready_reason(broker) == Some(Reason::RevocationPaused));
     let checks_grants = broker.spec.names_credentials()
-        || queue.spec.broker.as_ref().is_some_and(|own| own.names_credentials());
+        || queue.spec.broker.as_ref().is_some_and(|own| own.names_credentials())
+        || links::has(queue, ConditionType::Drainable);
     checks_grants && was_declared(queue) && !is_in_force
 }
 

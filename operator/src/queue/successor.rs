@@ -28,6 +28,11 @@ impl Renamable for Queue {
         self.status.get_or_insert_default().renaming = is_renaming;
     }
 
+    /// A Queue with a source is a new queue. Only a handover that has begun goes on.
+    fn may_succeed(&self) -> bool {
+        self.spec.definition.source.is_none() || (self.is_renaming() && finalizer::is_set(self))
+    }
+
     fn declared_on(&self) -> Option<Key> {
         Some(broker_of(self))
     }

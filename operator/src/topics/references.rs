@@ -1,10 +1,9 @@
 //! Resolves what Topics and Subscriptions refer to, and checks that they may use it.
 
 use cmq_crds::broker::Broker;
-use cmq_crds::reference::{QueueRef, SecretKeyRef};
+use cmq_crds::reference::QueueRef;
 use cmq_crds::subscription::Subscription;
 use cmq_crds::topic::Topic;
-use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
 use super::{PubSubKind, is_deleting};
@@ -157,29 +156,6 @@ pub(super) fn queue_name(
         // Its wire name may belong to another Queue.
         Some(queue) if !queue_state::was_declared(&queue) => missing(format!("Queue {key} is not ready")),
         Some(queue) => Ok(queue.wire_name().to_owned()),
-    }
-}
-
-/// The text under a key of a Secret, without the line break that files end in.
-pub(super) async fn secret(
-    context: &Context,
-    namespace: &str,
-    reference: Option<&SecretKeyRef>,
-) -> Result<Option<String>, Verdict> {
-    let Some(SecretKeyRef { name, key }) = reference else { return Ok(None) };
-    let secret = context.api::<Secret>(namespace).get_opt(name).await?;
-    let Some(value) = secret.and_then(|secret| secret.data?.remove(key)) else {
-        return Err(Verdict::waiting(
-            Reason::SecretMissing,
-            format!("Secret {name} with the key {key} does not exist"),
-        ));
-    };
-    match str::from_utf8(&value.0).map(str::trim) {
-        Ok(text) if !text.is_empty() => Ok(Some(text.to_owned())),
-        _ => Err(Verdict::user_error(
-            Reason::SecretInvalid,
-            format!("Secret {name}: {key} is empty, or is not UTF-8"),
-        )),
     }
 }
 

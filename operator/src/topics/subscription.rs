@@ -18,13 +18,14 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::controller::Tracked;
-use super::references::{self, broker_key, expected_broker, secret, stored_name, topic_key};
+use super::references::{self, broker_key, expected_broker, stored_name, topic_key};
 use super::{PubSubKind, calls, cleanup, history, is_deleting, object_name, status};
 use crate::binding::Standing;
 use crate::broker_state::require_version_6;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
+use crate::secret_refs::secret;
 use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

@@ -379,6 +379,9 @@ impl Brokers {
     ) -> Result<QueueList, CallError> {
         let (process, id) = self.serving(address)?;
         let mut page = self.clusters[&id].queues.page(cursor);
+        let everywhere = Vec::from_iter(self.clusters.values().map(|cluster| &cluster.queues));
+        let mut sources = self.clusters[&id].queues.sources(&everywhere);
+        page.queues.iter_mut().for_each(|row| row.source = sources.remove(&row.name));
         if self.behind.contains(&process.pod) {
             page.queues.iter_mut().for_each(|row| row.counts.ready = 0);
         }

@@ -23,6 +23,7 @@ mod guards;
 mod keys;
 mod lost_ca;
 mod members;
+mod moving;
 mod open;
 mod outages;
 pub(crate) mod people;
@@ -88,6 +89,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         take_back::SCENARIOS,
         people::SCENARIOS,
         deadlines::SCENARIOS,
+        moving::SCENARIOS,
     ]
     .concat()
 }

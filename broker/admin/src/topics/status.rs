@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Archive, ArchiveStatus, FilterType, Format, MessageFilter, ReplayStatus};
+use super::{Archive, ArchiveStatus, FilterType, Format, MessageFilter, OtherSubscription, ReplayStatus};
 use crate::access::Grant;
 use crate::{CreatedBy, DeclaredBy};
 
@@ -64,12 +64,16 @@ pub struct ListedTopic {
 
 /// Everything about one topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct TopicDetails {
     /// What a list has of it.
     #[serde(flatten)]
     pub listed: ListedTopic,
     /// Its backlog and counters, with those of the subscriptions that the caller sees.
     pub traffic: TopicTraffic,
+    /// For the team that owns it: the subscriptions that are not its own, and so are in none of its lists. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_subscriptions: Vec<OtherSubscription>,
 }
 
 /// The backlog of a topic, and its counters. These count at all brokers since the responding one started, so only differences are

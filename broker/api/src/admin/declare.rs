@@ -3,6 +3,7 @@
 //! Objects are read one by one: what is wrong with one is told, and stops no other. What is not named is left alone.
 
 pub(crate) mod answer;
+mod links;
 
 use std::collections::{HashMap, HashSet};
 
@@ -174,6 +175,10 @@ impl Declaration {
             Ok(queue) => queue,
             Err(errors) => return self.refuse_fields(object, ProblemCode::Invalid, &errors),
         };
+        let links = match links::read(item, queue.definition()) {
+            Ok(links) => links,
+            Err((message, allowed)) => return self.refuse(object, ProblemCode::Invalid, message, allowed),
+        };
         let stored = declared_name(self.naming, &item.namespace, queue.wire_name(), item.adopt, |name| {
             by_name.get(name).copied()
         });
@@ -203,6 +208,7 @@ impl Declaration {
             declarer,
             takeover,
             definition: queue.definition().clone(),
+            links,
         });
     }
 

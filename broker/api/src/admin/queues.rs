@@ -139,6 +139,7 @@ async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
         created_by: view::created_by(&entry.labels),
         closed: entry.attributes.closed,
         former_declarer: view::former_declarer(&entry),
+        drains_to: cmq_cluster::moving::drain_target(&entry).map(Into::into),
         url,
         arn,
         asks_for_encryption,
@@ -147,5 +148,6 @@ async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
             .retentions_of(std::slice::from_ref(&entry))
             .await?[0],
         removals: service.monitor().removal_counts(entry.id).await?,
+        source: service.queues().source_status(&entry),
     })
 }

@@ -9,7 +9,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("GET /quotas", "listQuotas", Read, list)
             .for_teams()
-            .about("List the queues and bytes of each namespace, with its quota."),
+            .about("List the queues, topics, bytes and traffic of each namespace, with its quota."),
     ]
 }
 

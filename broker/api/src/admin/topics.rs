@@ -75,7 +75,8 @@ async fn get(call: Call) -> Result<TopicDetails, ApiError> {
     let service = call.service()?;
     let topic = service.topics().topic(call.path("topic")).await?;
     let listed = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
-    Ok(TopicDetails { listed, traffic: service.monitor().topic_traffic(&topic).await? })
+    let other_subscriptions = service.topics().other_subscriptions(&topic).await?;
+    Ok(TopicDetails { listed, traffic: service.monitor().topic_traffic(&topic).await?, other_subscriptions })
 }
 
 /// The topic of the path, as a list has it.

@@ -50,6 +50,17 @@ impl Error {
         Self { api3, ..self }
     }
 
+    /// For a missing queue or topic: the qualified name, if the caller has kept the hosted one of another team's.
+    pub(super) fn of_lookup(refusal: impl Into<Self>, suggest: impl FnOnce() -> Option<String>) -> Self {
+        let error: Self = refusal.into();
+        if (error == Self::QUEUE_MISSING || error == Self::TOPIC_MISSING)
+            && let Some(suggestion) = suggest()
+        {
+            return error.because(&suggestion);
+        }
+        error
+    }
+
     /// Says more than the row does.
     pub(crate) fn because(self, reason: &dyn Display) -> Self {
         Self { text: Cow::Owned(format!("{}: {reason}", self.text)), ..self }

@@ -83,11 +83,13 @@ pub(super) async fn execute(
             Outcome::Done
         }
         Call::SendMessage { queue, messages } => {
-            let ids = service.queues().send(&queue, messages).await?;
+            let sent = service.queues().send(&queue, messages).await;
+            let ids = sent.map_err(|refusal| queue_error(service, &queue, refusal))?;
             Outcome::Sent(ids.into_iter().next().ok_or(Error::INTERNAL)?)
         }
         Call::BatchSendMessage { queue, messages } => {
-            Outcome::SentBatch(service.queues().send(&queue, messages).await?)
+            let sent = service.queues().send(&queue, messages).await;
+            Outcome::SentBatch(sent.map_err(|refusal| queue_error(service, &queue, refusal))?)
         }
         Call::ReceiveMessage { queue, wait } => {
             let message = receive(service, &queue, 1, wait, share).await?.into_iter().next();
@@ -139,6 +141,10 @@ async fn declared_like(
     Ok((keeps_policy && keeps_labels && attributes == queue.attributes).then_some(queue.id))
 }
 
+fn queue_error(service: &Service, queue: &str, refusal: ServiceError) -> Error {
+    Error::of_lookup(refusal, || service.queues().suggest_queues(queue))
+}
+
 async fn receive(
     service: &Service,
     queue: &str,
@@ -146,7 +152,8 @@ async fn receive(
     wait: Option<Duration>,
     share: &mut AnswerShare,
 ) -> Result<Vec<ReceivedMessage>, Error> {
-    let messages = service.queues().receive(queue, max, wait, None, share).await?;
+    let received = service.queues().receive(queue, max, wait, None, share).await;
+    let messages = received.map_err(|refusal| queue_error(service, queue, refusal))?;
     if messages.is_empty() { Err(Error::NO_MESSAGE) } else { Ok(messages) }
 }
 

@@ -147,6 +147,7 @@ async fn queues(caused: &mut Caused) {
         name: "declared".into(),
         owner,
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };

@@ -9,7 +9,7 @@ use cmq_cluster::types::LIST_PAGE_MAX;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_service::Service;
-use cmq_topics::{FilterType, IfSubscribed, Topic, TopicSettings};
+use cmq_topics::{FilterType, IfSubscribed, Topic, TopicError, TopicSettings};
 use serde_json::{Value, json};
 
 use super::action::Action;
@@ -124,7 +124,10 @@ impl TopicCall {
                 return Err(Error::no_route());
             }
             Self::Publish { topic, publish } => {
-                publish.execute(service.topics().publisher(&topic).await?).await?
+                let topics = service.topics();
+                let explain =
+                    |refusal: TopicError| Error::of_lookup(refusal, || topics.suggest_topics(&topic));
+                publish.execute(topics.publisher(&topic).await.map_err(explain)?).await?
             }
             Self::ListSubscriptions { topic, page } => {
                 let mut found = service.topics().subscriptions(Some(&topic)).await?;

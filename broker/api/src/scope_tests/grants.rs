@@ -34,6 +34,7 @@ impl Teams {
             name: queue.into(),
             owner: entry.owner.clone().unwrap().object,
             declarer: None,
+            links: Default::default(),
             takeover: Takeover::Nothing,
             definition: QueueDefinition {
                 deletion_policy: DeletionPolicy::Retain,

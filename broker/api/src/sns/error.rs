@@ -81,13 +81,15 @@ pub(crate) fn outcome_codes() -> impl Iterator<Item = (u32, &'static str)> {
 pub(crate) struct Error {
     pub(crate) code: Code,
     pub(super) text: String,
+    /// The stored name of the topic that was not found.
+    pub(super) missing_topic: Option<String>,
 }
 
 impl Error {
     pub(super) fn new(code: Code, text: impl Display) -> Self {
         let mut text = text.to_string();
         text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-        Self { code, text }
+        Self { code, text, missing_topic: None }
     }
 
     pub(super) fn invalid(detail: impl Display) -> Self {
@@ -135,7 +137,9 @@ impl From<TopicError> for Error {
         match error {
             T::Service(error) => error.into(),
             T::Filter(error) => error.into(),
-            T::TopicMissing(_) => Self::new(Code::NotFound, "Topic does not exist"),
+            T::TopicMissing(name) => {
+                Self { missing_topic: Some(name), ..Self::new(Code::NotFound, "Topic does not exist") }
+            }
             T::SubscriptionMissing => Self::new(Code::NotFound, "Subscription does not exist"),
             T::HasArchive(_) => Self::new(
                 Code::InvalidState,

@@ -71,7 +71,7 @@ fn batch_result(ids: Vec<String>, outcomes: Vec<Result<Value, Error>>) -> Result
                 receipt["Id"] = id.into();
                 successful.push(receipt);
             }
-            Err(Error { code, text }) => {
+            Err(Error { code, text, .. }) => {
                 failed.push(json!({"Id": id, "Code": code.name(), "Message": text, "SenderFault": false}));
             }
         }

@@ -99,4 +99,9 @@ impl Action {
     pub(super) fn name(self) -> &'static str {
         NAMES[self as usize]
     }
+
+    /// Whether a drain key may call it.
+    pub(super) fn drains(self) -> bool {
+        self.rules().right == Right::Receive || matches!(self, Self::GetQueueAttributes | Self::GetQueueUrl)
+    }
 }

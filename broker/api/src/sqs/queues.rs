@@ -163,7 +163,7 @@ async fn check_new_claims(service: &Service, name: &str, given: &Texts) -> Resul
 impl GetQueueUrl {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Url, Error> {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
-        context.service.queues().find(&name).await?;
+        context.service.queues().find(&name).await.map_err(|refusal| context.lookup_error(refusal, &name))?;
         Ok(Url { queue_url: context.client.names.url(&name) })
     }
 }

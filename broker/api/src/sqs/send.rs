@@ -144,7 +144,7 @@ impl SendMessage {
             deduplication_id: deduplication_id.filter(|_| is_fifo),
             sender: client.key.as_ref().map(|key| key.sender().into()),
             trace: trace.or_else(|| client.trace.clone()),
-            tags: Vec::new(),
+            ..MessageHead::default()
         };
         let delay = extra.delay.or(delay(self.delay_seconds, is_fifo)?);
         let head = (head != MessageHead::default()).then(|| Box::new(head));

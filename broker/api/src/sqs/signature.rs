@@ -205,6 +205,11 @@ pub(crate) fn service<'a>(headers: &'a HeaderMap, query: &'a str) -> Option<&'a 
     scope_part(headers, query, 1)
 }
 
+/// The id of the key that a request says it is signed with, unchecked.
+pub(crate) fn key_id<'a>(headers: &'a HeaderMap, query: &'a str) -> Option<&'a str> {
+    scope_part(headers, query, 4)
+}
+
 /// A part of the credential scope, counted from its end.
 fn scope_part<'a>(headers: &'a HeaderMap, query: &'a str, from_end: usize) -> Option<&'a str> {
     let credential = match headers.get(AUTHORIZATION) {

@@ -1,187 +1,127 @@
-//! The access key and region for an SQS or SNS endpoint, from the environment, a token or the shared credentials file.
+//! Where the key for an endpoint comes from. `aws-config` reads profiles, and asks SSO, STS and the metadata services.
+//!
+//! Its default chain would ask AWS whatever the endpoint is, and knows no prefix of variables. So the order of the sources is here.
 
 use std::path::PathBuf;
-use std::rc::Rc;
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use clap::Args;
-use cmq_base::sigv4::Signer;
-use configparser::ini::Ini;
+use aws_config::ecs::EcsCredentialsProvider;
+use aws_config::imds::credentials::ImdsCredentialsProvider;
+use aws_config::meta::credentials::CredentialsProviderChain;
+use aws_config::profile::{self, ProfileFileCredentialsProvider};
+use aws_config::provider_config::ProviderConfig;
+use aws_config::web_identity_token::WebIdentityTokenCredentialsProvider;
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::ProvideCredentials;
+use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
+use aws_types::os_shim_internal::{Env, Fs};
+use aws_types::region::Region;
+use tokio::sync::Mutex;
 
-use super::Refusal;
-use super::web_identity::WebIdentity;
+use super::{HELP, Options, connector, web_identity};
 use crate::input;
-use crate::retry::{Failure, Retry};
-use crate::transport::{Tls, parse_url};
+use crate::retry::Failure;
 
-const RETRY_SECONDS: u32 = 300;
+const DEFAULT_PROFILE: &str = "default";
+const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
 
-pub(crate) const HELP: &str = "\
-The key for SQS comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
-Without these, a token in AWS_WEB_IDENTITY_TOKEN_FILE is exchanged for a key at AWS_ENDPOINT_URL_STS.
-For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
-A server without authentication takes any key.";
+/// Held while a profile's `credential_process` may run. Whoever waits for any child process must hold it too, or takes its exit status.
+pub(crate) static CHILD_PROCESSES: Mutex<()> = Mutex::const_new(());
 
-#[derive(Args)]
-#[group(id = "aws")]
-pub(crate) struct Options {
-    /// Sign for this AWS region [default: the one in its host name, AWS_REGION, or us-east-1]
-    #[arg(long)]
-    region: Option<String>,
-    /// Use this profile of the shared credentials file, instead of the key in the environment
-    #[arg(long)]
-    profile: Option<String>,
-    /// Retry a call for this long after throttling, a quota, a full queue or an outage [default: 300]
-    #[arg(long, value_name = "SECONDS")]
-    retry_for: Option<u32>,
-    #[arg(skip)]
-    prefix: &'static str,
-    /// Whether an outage before the first response is retried as long as any other.
-    #[arg(skip)]
-    pub(crate) awaits_server: bool,
+/// Everything is read anew for each key, so that a new sign-in counts.
+pub(super) struct Sources {
+    options: Options,
+    pub(super) region: String,
+    /// Whether AWS may be asked for a key although no profile is named.
+    asks_aws: bool,
 }
 
-impl Options {
-    pub(crate) fn retry(&self) -> Retry {
-        Retry::new(Duration::from_secs(self.retry_for.unwrap_or(RETRY_SECONDS).into()))
+impl Sources {
+    pub(super) fn new(options: &Options, host: &str) -> Self {
+        // Beside a binding with a prefix, the identity of the pod belongs to the handler.
+        let asks_aws = cmq_aws::is_hosted(host) && options.prefix.is_empty();
+        Self { options: options.clone(), region: options.region(host), asks_aws }
     }
 
-    /// Replaces the default of `--retry-for`.
-    pub(crate) fn retry_by_default_for(&mut self, seconds: u32) {
-        self.retry_for = self.retry_for.or(Some(seconds));
-    }
-
-    /// Reads only variables with this prefix, so that the keys of two clouds never mix.
-    pub(crate) fn read_variables_with(&mut self, prefix: &'static str) {
-        self.prefix = prefix;
-    }
-
-    pub(super) fn tls(&self) -> Tls {
-        self.variable("AWS_CA_BUNDLE").map_or(Tls::System, |file| Tls::CaFile(file.into()))
-    }
-
-    /// The first of these that is given: `--profile`, a key in the environment, `AWS_PROFILE`, the default profile, a token.
-    pub(super) fn key(&self, host: &str, service: &'static str) -> Result<Key> {
-        let region = self.region.clone().or_else(|| region_in(host).map(String::from));
-        let region =
-            region.or_else(|| self.variable("AWS_REGION")).or_else(|| self.variable("AWS_DEFAULT_REGION"));
-        let region = region.unwrap_or_else(|| "us-east-1".into());
-        let from = |lookup: &dyn Fn(&str) -> Option<String>| -> Result<Key> {
-            let required = |name| lookup(name).with_context(|| format!("{name} is not set"));
-            let (id, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
-            let (token, region) = (lookup("AWS_SESSION_TOKEN"), region.clone());
-            Ok(Key::Fixed(Rc::new(Signer { id, secret, token, region, service })))
-        };
-        let from_profile = |profile: &str| {
-            let key = self.read_file().and_then(|file| from(&|name| entry(&file, profile, name)));
-            key.with_context(|| format!("profile {profile}"))
-        };
-        let key = if self.profile.is_none() && self.variable("AWS_ACCESS_KEY_ID").is_some() {
-            from(&|name| self.variable(name))
-        } else if let Some(profile) = self.profile.clone().or_else(|| self.variable("AWS_PROFILE")) {
-            from_profile(&profile)
-        } else if let Some(file) = self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
+    /// The first of these that is given: `--profile`, a key in the environment, `AWS_PROFILE`, the default profile, a token, the
+    /// role of the container, that of the instance. One that fails ends the search, because the next has another identity.
+    ///
+    /// What has given a key before is worth a retry: its server may be down, or the user may sign in again.
+    pub(super) async fn load(&self, is_renewal: bool) -> Result<Credentials, Failure> {
+        let options = &self.options;
+        let variable = |name: &str| options.variable(name);
+        let has_token = variable(TOKEN_FILE).is_some();
+        let key = if options.profile.is_none() && variable("AWS_ACCESS_KEY_ID").is_some() {
+            fixed_key(variable)
+        } else if let Some(name) = options.profile.clone().or_else(|| variable("AWS_PROFILE")) {
+            self.of_profile(&name).await.with_context(|| format!("profile {name}"))
+        } else if self.asks_aws && !(has_token && variable(web_identity::ENDPOINT).is_some()) {
+            self.of_surroundings().await
+        } else if let Some(file) = variable(TOKEN_FILE) {
             // Beside a binding with a prefix, the default profile belongs to the handler.
-            let default = self.prefix.is_empty().then(|| from_profile("default").ok()).flatten();
-            default.map_or_else(|| self.web_identity(file.into(), region.clone(), service), Ok)
+            match self.fixed_default_key().await {
+                Ok(key) if options.prefix.is_empty() => Ok(key),
+                _ => return web_identity::exchange(options, file.as_ref()).await,
+            }
         } else {
-            from_profile("default")
+            self.fixed_default_key().await.context("profile default")
         };
-        key.map_err(|error| anyhow!("no key for SQS: {error:#}\n{HELP}"))
+        key.map_err(|error| Failure::transient_if(is_renewal, anyhow!("no key for SQS: {error:#}\n{HELP}")))
     }
 
-    fn web_identity(&self, token_file: PathBuf, region: String, service: &'static str) -> Result<Key> {
-        // The default endpoint is Amazon's, which must not see a token for a broker.
-        let endpoint = self.variable("AWS_ENDPOINT_URL_STS");
-        let endpoint =
-            endpoint.context("a token is exchanged only at AWS_ENDPOINT_URL_STS, which is not set")?;
-        let endpoint = parse_url(&endpoint).context("invalid AWS_ENDPOINT_URL_STS")?;
-        let role = self.variable("AWS_ROLE_ARN").context("AWS_ROLE_ARN is not set")?;
-        Ok(Key::Renewed(Box::new(WebIdentity::new(
-            endpoint,
-            &self.tls(),
-            token_file,
-            role,
-            region,
-            service,
-        )?)))
+    async fn of_profile(&self, name: &str) -> Result<Credentials> {
+        ask(&self.profile(name, &self.config()?)?).await
     }
 
-    fn variable(&self, name: &str) -> Option<String> {
-        input::variable(&format!("{}{name}", self.prefix))
+    async fn of_surroundings(&self) -> Result<Credentials> {
+        let config = self.config()?;
+        let chain = CredentialsProviderChain::first_try("profile", self.profile(DEFAULT_PROFILE, &config)?)
+            .or_else("token", WebIdentityTokenCredentialsProvider::builder().configure(&config).build())
+            .or_else("container", EcsCredentialsProvider::builder().configure(&config).build())
+            .or_else("instance", ImdsCredentialsProvider::builder().configure(&config).build());
+        ask(&chain).await
     }
 
-    fn read_file(&self) -> Result<Ini> {
-        let path = self.variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
-        let path = path
-            .or_else(|| Some(std::env::home_dir()?.join(".aws/credentials")))
-            .context("HOME is not set")?;
-        let unreadable = || format!("cannot read {}", path.display());
-        let text = input::text(&path)?;
-        let mut file = Ini::new_cs();
-        // A secret may contain `#` and `;`.
-        file.set_inline_comment_symbols(Some(&[]));
-        file.read(text).map_err(anyhow::Error::msg).with_context(unreadable)?;
-        Ok(file)
-    }
-}
-
-/// What requests are signed with.
-pub(super) enum Key {
-    Fixed(Rc<Signer>),
-    Renewed(Box<WebIdentity>),
-}
-
-impl Key {
-    pub(super) async fn signer(&self) -> Result<Rc<Signer>, Failure> {
-        match self {
-            Self::Fixed(signer) => Ok(signer.clone()),
-            Self::Renewed(identity) => identity.signer().await,
-        }
+    /// The key that is written in the default profile. This asks nobody, and runs no program.
+    async fn fixed_default_key(&self) -> Result<Credentials> {
+        let name = Some(DEFAULT_PROFILE.into());
+        let profiles = profile::load(&Fs::real(), &Env::real(), &self.files()?, name).await?;
+        fixed_key(|name| profiles.get(name).filter(|value| !value.is_empty()).map(String::from))
     }
 
-    /// Takes note that the server calls the key expired. The call may be repeated only if there will be another key.
-    pub(super) async fn expire(&self, refusal: Refusal) -> Failure {
-        let Self::Renewed(identity) = self else {
-            let remedy = "the temporary key has expired, so start the command again with a new one";
-            return Failure::Permanent(anyhow::Error::new(refusal).context(remedy));
-        };
-        identity.forget_key().await;
-        Failure::Transient(refusal.into())
+    fn profile(&self, name: &str, config: &ProviderConfig) -> Result<ProfileFileCredentialsProvider> {
+        let builder = ProfileFileCredentialsProvider::builder().configure(config);
+        Ok(builder.profile_files(self.files()?).profile_name(name).build())
+    }
+
+    fn config(&self) -> Result<ProviderConfig> {
+        let config = ProviderConfig::without_region().with_region(Some(Region::new(self.region.clone())));
+        Ok(config.with_http_client(connector::client(&self.options.tls())?))
+    }
+
+    /// The library would take a file in UTF-16 for an empty one.
+    fn files(&self) -> Result<EnvConfigFiles> {
+        let config = self.read("AWS_CONFIG_FILE", ".aws/config")?;
+        let credentials = self.read("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials")?;
+        let files = EnvConfigFiles::builder().with_contents(EnvConfigFileKind::Config, config);
+        Ok(files.with_contents(EnvConfigFileKind::Credentials, credentials).build())
+    }
+
+    /// A missing file is empty.
+    fn read(&self, variable: &str, in_home: &str) -> Result<String> {
+        let path = self.options.variable(variable).map(PathBuf::from);
+        let path = path.or_else(|| Some(std::env::home_dir()?.join(in_home)));
+        path.filter(|path| path.exists()).map_or(Ok(String::new()), |path| input::text(&path))
     }
 }
 
-/// Case matters in the names of profiles, but not in their keys.
-fn entry(file: &Ini, profile: &str, name: &str) -> Option<String> {
-    let (_, value) =
-        file.get_map_ref().get(profile)?.iter().find(|(key, _)| key.eq_ignore_ascii_case(name))?;
-    value.clone().filter(|value| !value.is_empty())
+async fn ask(provider: &impl ProvideCredentials) -> Result<Credentials> {
+    let _turn = CHILD_PROCESSES.lock().await;
+    Ok(provider.provide_credentials().await?)
 }
 
-/// The region in the host name of an AWS endpoint.
-fn region_in(host: &str) -> Option<&str> {
-    let domains =
-        [".vpce.amazonaws.com", ".queue.amazonaws.com", ".amazonaws.com", ".amazonaws.com.cn", ".api.aws"];
-    let region = domains.iter().find_map(|domain| host.strip_suffix(domain))?.rsplit('.').next()?;
-    region.ends_with(|last: char| last.is_ascii_digit()).then_some(region)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_region_is_read_only_from_aws_hosts() {
-        for (host, region) in [
-            ("sqs.eu-west-3.amazonaws.com", Some("eu-west-3")),
-            ("sns.cn-north-1.amazonaws.com.cn", Some("cn-north-1")),
-            ("us-west-2.queue.amazonaws.com", Some("us-west-2")),
-            ("vpce-1.sqs.us-east-2.vpce.amazonaws.com", Some("us-east-2")),
-            ("queue.amazonaws.com", None),
-            ("sqs.rack-1.example.com", None),
-        ] {
-            assert_eq!(region_in(host), region, "{host}");
-        }
-    }
+fn fixed_key(lookup: impl Fn(&str) -> Option<String>) -> Result<Credentials> {
+    let required = |name: &str| lookup(name).with_context(|| format!("{name} is not set"));
+    let (id, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
+    Ok(Credentials::new(id, secret, lookup("AWS_SESSION_TOKEN"), None, "cmq"))
 }

@@ -1,23 +1,20 @@
-//! Signed requests to one endpoint.
+//! Signed requests to one endpoint, and which of their failures are worth a retry.
 
 use std::cell::Cell;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use bytes::Bytes;
-use cmq_base::sigv4::Signer;
-use http::{Request, StatusCode, Uri};
-use time::OffsetDateTime;
+use cmq_aws::{Call, Endpoint, Error};
+use http::Uri;
 
-use super::Refusal;
-use super::credentials::{Key, Options};
+use super::Options;
+use super::key::Key;
 use crate::retry::{self, Failure, Retry};
-use crate::transport::{Transport, read_to_end};
+use crate::transport::{Connector, Transport};
 
 pub(super) struct Service {
-    url: Uri,
+    endpoint: Endpoint<Connector>,
     key: Key,
-    transport: Transport,
     retry: Retry,
     /// Until a call has succeeded, an outage is more likely a wrong URL, unless the command awaits its server.
     trusts_url: Cell<bool>,
@@ -25,11 +22,11 @@ pub(super) struct Service {
 
 impl Service {
     pub(super) fn new(name: &'static str, url: Uri, options: &Options) -> Result<Self> {
-        let key = options.key(url.host().unwrap_or_default(), name)?;
+        let key = Key::new(options, url.host().unwrap_or_default(), name);
+        let transport = Transport::new(&url, &options.tls())?;
         Ok(Self {
-            transport: Transport::new(&url, &options.tls())?,
+            endpoint: transport.into_endpoint(url),
             key,
-            url,
             retry: options.retry(),
             trusts_url: options.awaits_server.into(),
         })
@@ -39,63 +36,34 @@ impl Service {
         &self.retry
     }
 
-    /// Posts `body` and decodes the response. Retries after network errors, server errors and throttling.
-    pub(super) async fn call<T>(
-        &self,
-        action: &str,
-        headers: &[(&str, &str)],
-        body: Bytes,
-        decode: impl FnOnce(&str) -> Result<T>,
-    ) -> Result<T> {
+    /// Retries after network errors, server errors and throttling.
+    pub(super) async fn call<T>(&self, call: &Call<T>) -> Result<T> {
         let start = Instant::now();
-        let response = self.retry.run(async || self.attempt(headers, body.clone(), start).await).await;
-        let result = response.and_then(|text| decode(&text).context("unexpected response"));
-        result.with_context(|| format!("{action} at {}", self.url))
+        let result = self.retry.run(async || self.attempt(call, start).await).await;
+        result.with_context(|| format!("{} at {}", call.action(), self.endpoint.url()))
     }
 
-    /// Posts `body` once, for a call that began at `start`.
-    pub(super) async fn attempt(
-        &self,
-        headers: &[(&str, &str)],
-        body: Bytes,
-        start: Instant,
-    ) -> Result<String, Failure> {
+    /// Makes one attempt at a call that began at `start`. The error of a refused one is a [`cmq_aws::Refusal`].
+    pub(super) async fn attempt<T>(&self, call: &Call<T>, start: Instant) -> Result<T, Failure> {
         let outlasts_outage = || self.trusts_url.get() || start.elapsed() < retry::BRIEF;
         let signer = self.key.signer().await.map_err(|failure| match failure {
             Failure::Transient(error) => Failure::transient_if(outlasts_outage(), error),
             permanent => permanent,
         })?;
-        let response = self.send(self.request(&signer, headers, body)?).await;
-        let outlasts_outage = outlasts_outage();
-        let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage, error))?;
-        if status.is_success() {
-            self.trusts_url.set(true);
-            return Ok(text);
+        match self.endpoint.call(&signer, call).await {
+            Ok(response) => {
+                self.trusts_url.set(true);
+                Ok(response)
+            }
+            Err(Error::Refused(refusal)) if refusal.is_expired_key() => Err(self.key.expire(refusal).await),
+            Err(Error::Refused(refusal)) => {
+                let is_transient = refusal.is_throttling() || (refusal.is_outage() && outlasts_outage());
+                Err(Failure::transient_if(is_transient, refusal))
+            }
+            Err(error @ (Error::Transport(_) | Error::TimedOut(_) | Error::TooLarge(_))) => {
+                Err(Failure::transient_if(outlasts_outage(), error))
+            }
+            Err(error @ (Error::Unsignable | Error::Unexpected(_))) => Err(Failure::Permanent(error.into())),
         }
-        let refusal = Refusal::of_response(status, &text);
-        if refusal.is_expired_key() {
-            return Err(self.key.expire(refusal).await);
-        }
-        let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || refusal.is_throttling();
-        let is_outage = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
-        Err(Failure::transient_if(is_throttled || (is_outage && outlasts_outage), refusal))
-    }
-
-    fn request(&self, signer: &Signer, headers: &[(&str, &str)], body: Bytes) -> Result<Request<Bytes>> {
-        let host = self.url.authority().context("the URL has no host")?.as_str();
-        let request = Request::post(&self.url).header("host", host);
-        let mut request = headers
-            .iter()
-            .fold(request, |request, (name, value)| request.header(*name, *value))
-            .body(body)?;
-        signer
-            .sign(&mut request, OffsetDateTime::now_utc())
-            .context("the key or region has invalid characters")?;
-        Ok(request)
-    }
-
-    async fn send(&self, request: Request<Bytes>) -> Result<(StatusCode, String)> {
-        let (head, body) = self.transport.send(request).await?.into_parts();
-        Ok((head.status, String::from_utf8(read_to_end(body).await?)?))
     }
 }

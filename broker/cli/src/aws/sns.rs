@@ -1,6 +1,9 @@
 //! SNS, by its Query protocol.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result};
+use cmq_aws::Call;
 use http::Uri;
 use roxmltree::{Document, Node};
 
@@ -52,19 +55,23 @@ impl Sns {
         self.attributes("GetSubscriptionAttributes", ("SubscriptionArn", arn)).await
     }
 
-    async fn attributes(&self, action: &str, resource: (&str, &str)) -> Result<Attributes> {
+    pub(crate) async fn tags(&self, arn: &str) -> Result<BTreeMap<String, String>> {
+        let tags = self.list("ListTagsForResource", Some(("ResourceArn", arn)), ["Key", "Value"]).await?;
+        Ok(tags.into_iter().map(|[key, value]| (key, value)).collect())
+    }
+
+    async fn attributes(&self, action: &'static str, resource: (&str, &str)) -> Result<Attributes> {
         let entries = self.list(action, Some(resource), ["key", "value"]).await?;
-        Ok(Attributes(entries.into_iter().map(|[key, value]| (key, Some(value))).collect()))
+        Ok(entries.into_iter().map(|[key, value]| (key, value)).collect())
     }
 
     /// The named fields of each item in all pages of a list or map.
     async fn list<const N: usize>(
         &self,
-        action: &str,
+        action: &'static str,
         resource: Option<(&str, &str)>,
         fields: [&str; N],
     ) -> Result<Vec<[String; N]>> {
-        let headers = [("content-type", "application/x-www-form-urlencoded")];
         let (mut items, mut token) = (Vec::new(), None::<String>);
         loop {
             let form = form_urlencoded::Serializer::new(String::new())
@@ -72,17 +79,15 @@ impl Sns {
                 .extend_pairs(resource)
                 .extend_pairs(token.map(|token| ("NextToken", token)))
                 .finish();
-            let read_page = |text: &str| {
-                let document = Document::parse(text)?;
-                let result =
-                    child(document.root_element(), &format!("{action}Result")).context("it has no result")?;
-                let page = result
-                    .descendants()
-                    .filter(|node| node.has_tag_name("member") || node.has_tag_name("entry"));
-                items.extend(page.map(|item| fields.map(|name| child_text(item, name).unwrap_or_default())));
-                Ok(child_text(result, "NextToken"))
-            };
-            token = self.0.call(action, &headers, form.into(), read_page).await?;
+            let text = self.0.call(&Call::query(action, form)).await?;
+            let unexpected = || format!("unexpected response to {action}");
+            let document = Document::parse(&text).with_context(unexpected)?;
+            let result =
+                child(document.root_element(), &format!("{action}Result")).with_context(unexpected)?;
+            let page =
+                result.descendants().filter(|node| node.has_tag_name("member") || node.has_tag_name("entry"));
+            items.extend(page.map(|item| fields.map(|name| child_text(item, name).unwrap_or_default())));
+            token = child_text(result, "NextToken");
             if token.is_none() {
                 return Ok(items);
             }

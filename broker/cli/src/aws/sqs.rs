@@ -1,22 +1,18 @@
-//! SQS, by its JSON protocol.
+//! The calls of SQS, with retries.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result};
+use cmq_aws::Call;
+use cmq_aws::sqs::{self, Outcomes, Receive};
+pub(crate) use cmq_aws::sqs::{BATCH_MAX, Counts, Message, MessageAttribute};
 use http::Uri;
-use http::uri::PathAndQuery;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::service::Service;
 use super::{Attributes, Options, Refusal};
 use crate::retry::{Failure, Retry};
-
-/// Messages in one receive or batch.
-pub(crate) const BATCH_MAX: u16 = 10;
-const CONTENT_TYPE: (&str, &str) = ("content-type", "application/x-amz-json-1.0");
 
 pub(crate) struct Sqs(Service);
 
@@ -25,30 +21,6 @@ pub(crate) struct Sqs(Service);
 #[error("a receipt handle is no longer valid")]
 pub(crate) struct StaleHandle;
 
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(crate) struct Message {
-    pub(crate) message_id: String,
-    pub(crate) body: String,
-    #[serde(default, deserialize_with = "or_default")]
-    pub(crate) attributes: Attributes,
-    #[serde(default, deserialize_with = "or_default")]
-    pub(crate) message_attributes: BTreeMap<String, MessageAttribute>,
-    pub(crate) receipt_handle: String,
-    #[serde(rename = "MD5OfBody")]
-    pub(crate) md5_of_body: Option<String>,
-    #[serde(rename = "MD5OfMessageAttributes")]
-    pub(crate) md5_of_message_attributes: Option<String>,
-}
-
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(crate) struct MessageAttribute {
-    pub(crate) data_type: String,
-    string_value: Option<String>,
-    binary_value: Option<String>,
-}
-
 impl Sqs {
     pub(crate) fn new(endpoint: Uri, options: &Options) -> Result<Self> {
         Service::new("sqs", endpoint, options).map(Self)
@@ -56,22 +28,20 @@ impl Sqs {
 
     /// A client of the server that has this queue.
     pub(crate) fn of_queue(url: &Uri, options: &Options) -> Result<Self> {
-        ensure!(url.path() != "/", "{url} names no queue; expected https://HOST/ACCOUNT/QUEUE");
-        let mut endpoint = url.clone().into_parts();
-        endpoint.path_and_query = Some(PathAndQuery::from_static("/"));
-        Self::new(endpoint.try_into()?, options)
+        let endpoint = sqs::server_of(url)
+            .with_context(|| format!("{url} names no queue; expected https://HOST/ACCOUNT/QUEUE"))?;
+        Self::new(endpoint, options)
     }
 
     pub(crate) async fn queue_urls(&self) -> Result<Vec<String>> {
-        // Without `MaxResults`, SQS stops at 1,000 queues and returns no token.
-        let (mut urls, mut request) = (Vec::new(), json!({ "MaxResults": 1_000 }));
+        let (mut urls, mut token) = (Vec::new(), None::<String>);
         loop {
-            let page = self.call("ListQueues", &request).await?;
-            urls.extend(field::<Vec<String>>(&page, "QueueUrls")?);
-            match field::<String>(&page, "NextToken")? {
-                token if token.is_empty() => return Ok(urls),
-                token => request["NextToken"] = token.into(),
+            let (page, next) = self.0.call(&sqs::queue_urls(token.as_deref())).await?;
+            urls.extend(page);
+            if next.is_none() {
+                return Ok(urls);
             }
+            token = next;
         }
     }
 
@@ -80,8 +50,11 @@ impl Sqs {
     }
 
     pub(crate) async fn named_attributes(&self, url: &str, names: &[&str]) -> Result<Attributes> {
-        let request = json!({ "QueueUrl": url, "AttributeNames": names });
-        field(&self.call("GetQueueAttributes", &request).await?, "Attributes")
+        self.0.call(&sqs::attributes(url, names)).await
+    }
+
+    pub(crate) async fn tags(&self, url: &str) -> Result<BTreeMap<String, String>> {
+        self.0.call(&sqs::tags(url)).await
     }
 
     pub(crate) async fn receive(
@@ -91,42 +64,18 @@ impl Sqs {
         wait_seconds: u32,
         visibility_timeout: u32,
     ) -> Result<Vec<Message>> {
-        let request = json!({
-            "QueueUrl": url,
-            "MaxNumberOfMessages": max,
-            "VisibilityTimeout": visibility_timeout,
-            "WaitTimeSeconds": wait_seconds,
-            "AttributeNames": ["All"],
-            "MessageSystemAttributeNames": ["All"],
-            "MessageAttributeNames": ["All"],
-        });
-        field(&self.call("ReceiveMessage", &request).await?, "Messages")
+        let receive = Receive { max, wait_seconds, visibility_timeout, attempt_id: None };
+        self.0.call(&sqs::receive(url, receive)).await
     }
 
     /// One attempt of `SendMessageBatch`, with an outcome for each entry. Only one that the server lists as stored succeeds.
     pub(crate) async fn send_once(
         &self,
         url: &str,
-        mut entries: Vec<Value>,
+        entries: Vec<Value>,
     ) -> Result<Vec<Result<(), Failure>>, Failure> {
-        for (index, entry) in entries.iter_mut().enumerate() {
-            entry["Id"] = json!(index.to_string());
-        }
-        let request = json!({ "QueueUrl": url, "Entries": entries });
-        let response = self.call_once("SendMessageBatch", &request).await?;
-        let successful: Vec<Value> = field(&response, "Successful")?;
-        let failed: Vec<Value> = field(&response, "Failed")?;
-        let outcomes = entries.iter().map(|entry| {
-            if let Some(failure) = failed.iter().find(|failure| failure["Id"] == entry["Id"]) {
-                let (refusal, is_transient) = entry_refusal(failure);
-                Err(Failure::transient_if(is_transient, refusal))
-            } else if successful.iter().any(|success| success["Id"] == entry["Id"]) {
-                Ok(())
-            } else {
-                Err(Failure::Permanent(anyhow!("the response to SendMessageBatch does not confirm it")))
-            }
-        });
-        Ok(outcomes.collect())
+        let outcomes = self.0.attempt(&sqs::send(url, entries), Instant::now()).await?;
+        Ok(outcomes.into_iter().map(|outcome| outcome.map_err(entry_failure)).collect())
     }
 
     /// Whether the queue accepts this receipt handle, in one attempt. If so, its message is hidden for `seconds` from now.
@@ -136,9 +85,9 @@ impl Sqs {
         handle: &str,
         seconds: u32,
     ) -> Result<bool, Failure> {
-        let request = json!({ "QueueUrl": url, "ReceiptHandle": handle, "VisibilityTimeout": seconds });
-        match self.call_once("ChangeMessageVisibility", &request).await {
-            Ok(_) => Ok(true),
+        let call = sqs::change_visibility_of_one(url, handle, seconds);
+        match self.0.attempt(&call, Instant::now()).await {
+            Ok(()) => Ok(true),
             Err(Failure::Permanent(error)) => match error.downcast_ref::<Refusal>() {
                 Some(refusal) if refusal.is_stale_handle() => Ok(false),
                 Some(refusal) if refusal.is_denial() => {
@@ -152,7 +101,7 @@ impl Sqs {
     }
 
     pub(crate) async fn delete(&self, url: &str, messages: &[&Message]) -> Result<()> {
-        self.call_batch("DeleteMessageBatch", url, messages, json!({})).await
+        self.call_batch(messages, |handles| sqs::delete(url, handles)).await
     }
 
     /// Hides messages for so many seconds from now; 0 releases them.
@@ -162,99 +111,36 @@ impl Sqs {
         messages: &[&Message],
         seconds: u32,
     ) -> Result<()> {
-        self.call_batch(
-            "ChangeMessageVisibilityBatch",
-            url,
-            messages,
-            json!({ "VisibilityTimeout": seconds }),
-        )
-        .await
+        self.call_batch(messages, |handles| sqs::change_visibility(url, handles, seconds)).await
     }
 
     pub(crate) fn retry(&self) -> &Retry {
         self.0.retry()
     }
 
-    /// Sends an entry with `fields` for each message, and repeats those that fail through no fault of the caller.
-    async fn call_batch(&self, action: &str, url: &str, messages: &[&Message], fields: Value) -> Result<()> {
-        let mut entries = Vec::from_iter(messages.iter().enumerate().map(|(index, message)| {
-            let mut entry = fields.clone();
-            entry["Id"] = json!(index.to_string());
-            entry["ReceiptHandle"] = json!(message.receipt_handle);
-            entry
-        }));
+    /// Makes a call with the receipt handles of the messages, and repeats it with those that fail through no fault of the caller.
+    async fn call_batch(
+        &self,
+        messages: &[&Message],
+        call: impl Fn(&[&str]) -> Call<Outcomes>,
+    ) -> Result<()> {
+        let mut handles = Vec::from_iter(messages.iter().map(|message| message.receipt_handle.as_str()));
         let attempt = async || {
-            let response = self.call(action, &json!({ "QueueUrl": url, "Entries": entries })).await?;
-            let failed: Vec<Value> = field(&response, "Failed")?;
-            entries.retain(|entry| failed.iter().any(|failure| failure["Id"] == entry["Id"]));
-            let Some(first) = failed.first() else { return Ok(()) };
-            let (refusal, is_transient) = entry_refusal(first);
-            if refusal.is_stale_handle() {
-                return Err(Failure::Permanent(anyhow::Error::new(refusal).context(StaleHandle)));
+            let outcomes = self.0.call(&call(handles.as_slice())).await?;
+            let mut has_failed = outcomes.iter().map(Result::is_err);
+            handles.retain(|_| has_failed.next() == Some(true));
+            match outcomes.into_iter().find_map(Result::err) {
+                None => Ok(()),
+                Some(refusal) if refusal.is_stale_handle() => {
+                    Err(Failure::Permanent(anyhow::Error::new(refusal).context(StaleHandle)))
+                }
+                Some(refusal) => Err(entry_failure(refusal)),
             }
-            Err(Failure::transient_if(is_transient, refusal))
         };
         if messages.is_empty() { Ok(()) } else { self.retry().run(attempt).await }
     }
-
-    async fn call(&self, action: &str, request: &Value) -> Result<Value> {
-        let target = format!("AmazonSQS.{action}");
-        let headers = [CONTENT_TYPE, ("x-amz-target", target.as_str())];
-        self.0
-            .call(action, &headers, request.to_string().into(), |text| Ok(serde_json::from_str(text)?))
-            .await
-    }
-
-    async fn call_once(&self, action: &str, request: &Value) -> Result<Value, Failure> {
-        let target = format!("AmazonSQS.{action}");
-        let headers = [CONTENT_TYPE, ("x-amz-target", target.as_str())];
-        let text = self.0.attempt(&headers, request.to_string().into(), Instant::now()).await?;
-        // An action without a result may have no body.
-        if text.is_empty() {
-            return Ok(Value::Null);
-        }
-        Ok(serde_json::from_str::<Value>(&text).context("unexpected response")?)
-    }
 }
 
-impl Message {
-    /// How often the message was received, including this time.
-    pub(crate) fn receive_count(&self) -> u64 {
-        self.attributes.number("ApproximateReceiveCount").ok().flatten().unwrap_or(1)
-    }
-
-    /// Length of the body and the attribute values.
-    pub(crate) fn bytes(&self) -> usize {
-        self.body.len()
-            + self.message_attributes.values().map(|attribute| attribute.value().len()).sum::<usize>()
-    }
-}
-
-impl MessageAttribute {
-    pub(crate) fn is_binary(&self) -> bool {
-        self.data_type.starts_with("Binary")
-    }
-
-    /// The text, or base64 for a binary type.
-    pub(crate) fn value(&self) -> &str {
-        let value = if self.is_binary() { &self.binary_value } else { &self.string_value };
-        value.as_deref().unwrap_or_default()
-    }
-}
-
-/// Reads an item of `Failed`, and says whether its entry may succeed later.
-fn entry_refusal(failure: &Value) -> (Refusal, bool) {
-    let [code, message] = ["Code", "Message"].map(|name| failure[name].as_str().unwrap_or_default());
-    let refusal = Refusal::new(code, message);
-    let is_transient = failure["SenderFault"] == false || refusal.is_throttling();
-    (refusal, is_transient)
-}
-
-fn field<T: DeserializeOwned + Default>(response: &Value, name: &str) -> Result<T> {
-    Ok(or_default(&response[name])?)
-}
-
-/// Servers leave an empty collection out, or send null.
-fn or_default<'de, T: Deserialize<'de> + Default, D: Deserializer<'de>>(value: D) -> Result<T, D::Error> {
-    Option::deserialize(value).map(Option::unwrap_or_default)
+fn entry_failure(refusal: Refusal) -> Failure {
+    Failure::transient_if(refusal.is_transient(), refusal)
 }

@@ -1,5 +1,6 @@
 //! `cmq queues`.
 
+mod moving;
 mod summary;
 
 use std::cmp::Reverse;
@@ -92,6 +93,8 @@ fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -
         freshness.label(),
         (queue.closed, "closed"),
         (queue.paused, "paused"),
+        (queue.source.is_some(), &queue.source.as_ref().map(moving::source_note).unwrap_or_default()),
+        (queue.drains_to.is_some(), &format!("drains to {}", cell(queue.drains_to.as_ref()))),
         (blocked.is_some(), &blocked.as_ref().map(blocked::summary).unwrap_or_default()),
         (queue.is_dead_letter_queue && counts.ready > 0, "holds dead letters"),
         (counts.late_work_seconds.is_some(), "consumers exceed the visibility timeout"),

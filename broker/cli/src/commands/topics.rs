@@ -4,16 +4,18 @@ use std::collections::HashMap;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::topics::{ListedTopic, ReplayState, SubscriptionStatus, TopicPage, TopicRow};
+use cmq_admin::topics::{
+    ListedTopic, OtherSubscription, ReplayState, SubscriptionStatus, TopicPage, TopicRow,
+};
 use indicatif::HumanBytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Outcome;
 use crate::client::Path;
 use crate::quorum::Freshness;
 use crate::subscription;
 use crate::target::Target;
-use crate::terminal::format::{cell, count, duration, labels, time};
+use crate::terminal::format::{cell, count, duration, labels, time, word};
 use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
@@ -27,9 +29,22 @@ pub(crate) struct Topics {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct TopicEntry {
     topic: ListedTopic,
     subscriptions: Vec<SubscriptionStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    other_subscriptions: Vec<OtherSubscription>,
+}
+
+/// `TopicDetails` without the traffic, which brokers of the last release do not tell.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Described {
+    #[serde(flatten)]
+    topic: ListedTopic,
+    #[serde(default)]
+    other_subscriptions: Vec<OtherSubscription>,
 }
 
 impl Topics {
@@ -44,8 +59,10 @@ impl Topics {
 
 async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Result<()> {
     let client = target.connect_to_topic(&mut name).await?;
+    let Described { topic, other_subscriptions } = client.get(&Path::new(["topics", &name])).await?;
     let entry = TopicEntry {
-        topic: client.get(&Path::new(["topics", &name])).await?,
+        topic,
+        other_subscriptions,
         subscriptions: subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?,
     };
     let header =
@@ -56,7 +73,8 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
             "warning: {name} is closed: nobody declares it any more, so it refuses publishes."
         ));
     }
-    let mut lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
+    let rows = entry.subscriptions.iter().map(|status| detailed_row(status, freshness));
+    let mut lines = table(header, rows.chain(entry.other_subscriptions.iter().map(other_row)));
     lines.extend(archive_line(&entry.topic.row));
     terminal.show_all(&freshness.mark(&[entry]), lines)
 }
@@ -84,6 +102,7 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
     }
     let entry = |topic: ListedTopic| TopicEntry {
         subscriptions: by_topic.remove(&topic.row.name).unwrap_or_default(),
+        other_subscriptions: Vec::new(),
         topic,
     };
     let mut entries = Vec::from_iter(topics.into_iter().map(entry));
@@ -100,9 +119,11 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
 
 fn topic_rows(entry: &TopicEntry, freshness: Freshness) -> Vec<[String; 5]> {
     let archived = entry.topic.row.archived.map(|held| count(held.messages, "archived message"));
+    let others = u64::from(entry.topic.row.subscriptions).saturating_sub(entry.subscriptions.len() as u64);
     let state = labels([
         (entry.topic.closed, "closed"),
-        (entry.subscriptions.is_empty(), "no subscriptions"),
+        (entry.subscriptions.is_empty() && others == 0, "no subscriptions"),
+        (others > 0, &format!("{} of other teams", count(others, "subscription"))),
         (archived.is_some(), archived.as_deref().unwrap_or_default()),
     ]);
     let own = state.map(|state| [entry.topic.row.name.as_str(), "-", "-", "-", &state].map(String::from));
@@ -134,6 +155,22 @@ fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8
         status.parked.to_string(),
         state(status, freshness),
         cell(status.failure.as_ref().map(|failure| &failure.last_error)),
+    ]
+}
+
+fn other_row(other: &OtherSubscription) -> [String; 8] {
+    let name = other.namespace.as_ref().zip(other.object.as_ref());
+    let target = if other.pushes { "an endpoint" } else { "a queue" };
+    let team = other.namespace.as_ref().map_or_else(|| "the platform".into(), |it| format!("team {it}"));
+    [
+        cell(name.map(|(namespace, object)| format!("{namespace}.{object}"))),
+        format!("{target} of {team}"),
+        "-".into(),
+        "-".into(),
+        other.backlog.to_string(),
+        "-".into(),
+        word(&other.state),
+        "-".into(),
     ]
 }
 

@@ -19,7 +19,10 @@ const QUOTA_COLUMNS = [
     ],
   },
   { title: "Queues", cell: ({ queues }) => usage(queues, number) },
+  { title: "Topics", style: "numeric", cell: ({ topics }) => number(topics ?? 0) },
   { title: "Stored", cell: ({ backlogBytes }) => usage(backlogBytes, bytes) },
+  { title: "Messages in", style: "numeric", cell: ({ traffic }) => number(traffic?.entered ?? 0) },
+  { title: "Consumed", style: "numeric", cell: ({ traffic }) => number(traffic?.consumed ?? 0) },
   {
     title: "Send limit",
     style: "numeric",
@@ -27,7 +30,9 @@ const QUOTA_COLUMNS = [
   },
 ];
 
-/** How clients authenticate, what an identity may do, and the quotas of namespaces. */
+const PERIOD = html`<span class="muted">Messages count from the creation of each queue</span>`;
+
+/** How clients authenticate, what an identity may do, and the usage and quotas of namespaces. */
 export class AccessPage {
   title = "Access";
   /** @type {[Access, QuotaList] | undefined} */
@@ -49,7 +54,7 @@ export class AccessPage {
       <div class="columns">
         ${card("Authentication", authentication(access))}${card("Check a permission", this.#form())}
       </div>
-      ${card("Quotas", quotas)}`;
+      ${card("Usage and quotas", quotas, PERIOD)}`;
   }
 
   #form() {

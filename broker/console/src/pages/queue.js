@@ -1,4 +1,4 @@
-/** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
+/** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch, Users } from "../types.js" */
 import { get, getCached, mayManage, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { hasRole } from "../core/person.js";
@@ -15,6 +15,7 @@ import { blockedGroupsCard, stuckGroupsCard } from "../queue/groups.js";
 import { Guide } from "../queue/guide.js";
 import { openChange, openDelete } from "../queue/manage.js";
 import { queueManifest } from "../queue/manifest.js";
+import { movingView } from "../queue/moving.js";
 import { RedriveBar } from "../queue/redrive.js";
 import { removalsCard } from "../queue/removals.js";
 import { schedulesView } from "../queue/schedules.js";
@@ -23,6 +24,7 @@ import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { copy } from "../ui/save.js";
+import { usersView } from "../ui/users.js";
 import {
   badge,
   button,
@@ -46,6 +48,7 @@ import { grantsCard } from "./grants.js";
  * @property {Queue} [deadLetterQueue]
  * @property {BlockedGroups} [blocked]
  * @property {Consumers} [consumers]
+ * @property {Users} [users]
  * @property {QueueSchedules} [scheduled]
  * @property {Access} [access]
  * @property {TraceSwitch} [tracing]
@@ -105,6 +108,7 @@ export class QueuePage {
       pageHeader(title, summary(this.#data), this.#actions(broker, queue)),
       address(queue),
       warnings(this.#data, broker),
+      movingView(queue),
       blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
       this.#guide.view(broker, queue),
       this.#redrive.view(broker, queue),
@@ -116,6 +120,7 @@ export class QueuePage {
         "": "Messages",
         ...(blocked && { groups: "Blocked groups" }),
         consumers: "Consumers",
+        users: "Users",
         ...(mayRead && { trace: "Trace" }),
         settings: "Settings and grants",
       }),
@@ -136,6 +141,8 @@ export class QueuePage {
         return blocked && blockedGroupsCard({ broker, queue, onChange: this.#onChange }, blocked, consumers);
       case "consumers":
         return consumers && consumersCard(consumers, mayRead);
+      case "users":
+        return data.users && usersView(data.users, "queue");
       case "trace":
         return mayRead ? this.#events.view(broker, queue) : roleNeeded(broker, "read");
       case "settings":
@@ -200,6 +207,7 @@ async function loadData(name, tab) {
   if (data.queue.kind === "fifo") data.blocked = await get(`${resource}/blocked-groups`, { limit: 100 });
   if (tab === "consumers" || tab === "groups" || data.blocked?.stuckGroups)
     data.consumers = await get(`${resource}/consumers`);
+  if (tab === "users") data.users = await get(`${resource}/users`);
   if (tab === "settings")
     [data.access, data.tracing] = await Promise.all([getCached(10, "access"), get(`${resource}/trace`)]);
   return data;
@@ -269,7 +277,7 @@ function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
       <details>
         <summary>Manifest</summary>
         <div class="stack">
-          <p class="muted">Placement and deletion policy are not shown. ${hidden}</p>
+          <p class="muted">Placement, deletion policy, source and drainTo are not shown. ${hidden}</p>
           ${codeBlock("YAML", queueManifest(queue, tracing?.trace ?? false, schedules, deadLetterQueue))}
         </div>
       </details>

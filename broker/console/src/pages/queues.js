@@ -8,6 +8,7 @@ import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
 import { openCreate } from "../queue/manage.js";
 import { manifest } from "../queue/manifest.js";
+import { movingBadges } from "../queue/moving.js";
 import { sparkline } from "../ui/chart.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
@@ -94,13 +95,15 @@ export class QueuesPage {
 }
 
 /** @param {Row} queue */
-function nameCell({ name, kind, paused, closed, isDeadLetterQueue, counts }) {
+function nameCell(queue) {
+  const { name, kind, paused, closed, isDeadLetterQueue, counts } = queue;
   return [
     rowLink(queueHref(name), name),
     when(kind === "fifo", () => badge("FIFO")),
     when(isDeadLetterQueue, () => badge("Dead letters", backlog(counts) ? "bad" : undefined)),
     when(paused, () => badge("Paused", "warning")),
     when(closed, () => badge("Closed", "warning")),
+    movingBadges(queue),
   ];
 }
 

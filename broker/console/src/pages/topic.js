@@ -1,4 +1,4 @@
-/** @import { Access, Broker, MarkedHistory, Subscription, SubscriptionPage, Topic, TopicDetails } from "../types.js" */
+/** @import { Access, Broker, MarkedHistory, Subscription, SubscriptionPage, Topic, TopicDetails, Users } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
 import { get, getCached, mayManage, mayPause, path, withQuery } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
@@ -12,6 +12,7 @@ import { manifest } from "../queue/manifest.js";
 import { isUrl, openDeleteTopic, openSubscribe, subscriptionActions } from "../topic/actions.js";
 import { archiveView, mayListArchive } from "../topic/archive.js";
 import { filterView } from "../topic/filter.js";
+import { othersCard } from "../topic/others.js";
 import { hasEnded, replayState } from "../topic/replay.js";
 import { openTester } from "../topic/tester.js";
 import { LatestEvents } from "../trace/events.js";
@@ -19,6 +20,7 @@ import { TOPIC_RATES } from "../ui/chart.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { table } from "../ui/table.js";
+import { usersView } from "../ui/users.js";
 import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
@@ -26,6 +28,8 @@ import { grantsCard } from "./grants.js";
 export class TopicPage {
   /** @type {[TopicDetails, SubscriptionPage, Access, MarkedHistory] | undefined} */
   #data;
+  /** @type {Users | undefined} */
+  #users;
   #traffic = new Traffic();
   #archived = new MessageList();
   #events;
@@ -51,6 +55,7 @@ export class TopicPage {
     else this.#events.invalidate();
     if (showsArchive() && mayListArchive(broker, topic)) await this.#archived.load(broker, topic);
     else this.#archived.invalidate();
+    this.#users = showsUsers(broker, topic) ? await get(path`topics/${this.title}/users`) : undefined;
   }
 
   /** @param {Broker} broker */
@@ -59,8 +64,10 @@ export class TopicPage {
     const [topic, page, access, history] = this.#data;
     const content = () => {
       if (showsTrace(broker)) return this.#events.view(broker, topic);
+      if (showsUsers(broker, topic)) return this.#users ? usersView(this.#users, "topic") : nothing;
       if (showsArchive()) return archiveView(broker, topic, this.#archived);
-      return [subscriptionsCard(broker, topic, page), grantsCard(topic, access)];
+      const others = othersCard(topic.otherSubscriptions ?? []);
+      return [subscriptionsCard(broker, topic, page), others, grantsCard(topic, access)];
     };
     const title = [
       topic.name,
@@ -73,6 +80,7 @@ export class TopicPage {
       tabs("Topic", {
         "": "Subscriptions and grants",
         archive: "Archive",
+        ...(maySeeUsers(broker, topic) && { users: "Users" }),
         ...(hasRole(broker, "read") && { trace: "Trace" }),
       }),
       content(),
@@ -100,6 +108,23 @@ export class TopicPage {
 /** @param {Broker} broker */
 function showsTrace(broker) {
   return route().params.tab === "trace" && hasRole(broker, "read");
+}
+
+/**
+ * A team may see the topics of others, but not their users.
+ * @param {Broker} broker
+ * @param {Topic} topic
+ */
+function maySeeUsers({ namespace }, { declaredBy, createdBy }) {
+  return !namespace || namespace === (declaredBy ?? createdBy)?.namespace;
+}
+
+/**
+ * @param {Broker} broker
+ * @param {Topic} topic
+ */
+function showsUsers(broker, topic) {
+  return route().params.tab === "users" && maySeeUsers(broker, topic);
 }
 
 function showsArchive() {
@@ -218,7 +243,8 @@ function state(subscription, topic, broker) {
 }
 
 /** @param {Topic} topic */
-function noSubscriptions({ declaredBy, archive }) {
+function noSubscriptions({ declaredBy, archive, subscriptions }) {
+  if (subscriptions) return empty("None of your team", `Other teams have ${plural(subscriptions, "subscription")}.`);
   const example = when(declaredBy, ({ name, namespace }) =>
     codeBlock(
       "subscription.yaml",

@@ -10,6 +10,7 @@ import { backlog } from "../core/traffic.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
 import { prospect } from "../ui/prospect.js";
+import { usersNotice } from "../ui/users.js";
 import { notice, when } from "../ui/widgets.js";
 
 const DEFAULTS = { visibilityTimeoutSeconds: 30, retentionSeconds: 345_600, delaySeconds: 0 };
@@ -89,13 +90,15 @@ export function openChange(broker, queue) {
  */
 export function openDelete(broker, current) {
   const { name } = current();
+  const users = usersNotice(path`queues/${name}`);
   openAction({
     title: `Delete ${name} on ${broker.name}`,
     verb: "Delete",
     destructive: true,
     view() {
       const { counts } = current();
-      return html`<p>
+      return html`${users()}
+        <p>
           This deletes the queue with <strong>${plural(backlog(counts), "message")}</strong>, ${number(counts.inFlight)}
           of them in flight.
         </p>

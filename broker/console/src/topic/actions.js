@@ -8,6 +8,7 @@ import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field, select } from "../ui/form.js";
 import { prospect } from "../ui/prospect.js";
+import { usersNotice } from "../ui/users.js";
 import { attempt } from "../ui/toast.js";
 import { button, notice, when } from "../ui/widgets.js";
 import { FilterFields } from "./filter.js";
@@ -37,12 +38,14 @@ export function openCreateTopic() {
  * @param {Topic} topic
  */
 export function openDeleteTopic(broker, { name, subscriptions, archived }) {
+  const users = usersNotice(path`topics/${name}`);
   openAction({
     title: `Delete ${name} on ${broker.name}`,
     verb: "Delete",
     destructive: true,
     view: () =>
-      html`<p>
+      html`${users()}
+        <p>
           This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their backlogs and
           parked messages. Subscribed queues still get what waits for them.
         </p>

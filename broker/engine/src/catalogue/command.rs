@@ -1,9 +1,10 @@
 //! What a log entry asks of the catalogue, and how it is written.
 
 use super::labels::{self, LabelChange, Labels};
-use super::{Growth, Member, ObjectRef, Owner, TopicCommand, TopicRefusal, TrashCommand};
+use super::{Growth, Member, ObjectRef, Owner, TopicCommand, TopicRefusal, TrashCommand, User};
 use crate::attributes::{AttributesPatch, DeadLetterChange, DelayError, QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::limits::NOTED_USERS_MAX;
 use crate::queue::RedriveProgress;
 use crate::version::EngineVersion;
 
@@ -162,12 +163,14 @@ pub enum CatalogueCommand {
         /// About one of these queues, by name.
         command: Box<Self>,
     },
-    /// Changes the trash. It is an [operation](Self::is_operation), as the next two are.
+    /// Changes the trash. It is an [operation](Self::is_operation), as the following are.
     Trash(TrashCommand),
     /// Makes a queue keep its messages for as long as an outbox does. A declared queue allows that too.
     KeepDeadCopies(QueueId),
     /// Ends that, unless it was asked for within the last [`DEAD_COPIES_LEASE_MS`](super::DEAD_COPIES_LEASE_MS). From engine version 5 on.
     EndDeadCopies(QueueId),
+    /// Adds up to [`NOTED_USERS_MAX`] users to those of their queues and topics. From engine version 6 on.
+    NoteUsers(Vec<(QueueId, User)>),
 }
 
 /// Why a command changed nothing.
@@ -245,7 +248,7 @@ impl CatalogueCommand {
     /// Whether it is stored in the extension of an entry, and may be applied more than once. So an operation names its subject by an id
     /// that is never used again. Engine versions before [`OPERATIONS_SINCE`] refuse each as `Missing`.
     pub fn is_operation(&self) -> bool {
-        matches!(self, Self::Trash(_) | Self::KeepDeadCopies(_) | Self::EndDeadCopies(_))
+        matches!(self, Self::Trash(_) | Self::KeepDeadCopies(_) | Self::EndDeadCopies(_) | Self::NoteUsers(_))
     }
 
     /// The command without its condition.
@@ -359,6 +362,9 @@ impl CatalogueCommand {
             Self::Trash(command) => command.encode(out.u8(1)),
             Self::KeepDeadCopies(queue) => _ = out.u8(2).int(queue.0.into()),
             Self::EndDeadCopies(queue) => _ = out.u8(3).int(queue.0.into()),
+            Self::NoteUsers(uses) => {
+                out.u8(4).list(uses, |(queue, user), out| user.encode(out.int(queue.0.into())));
+            }
         }
     }
 
@@ -371,6 +377,9 @@ impl CatalogueCommand {
             1 => TrashCommand::decode(from).map(Self::Trash),
             2 => Ok(Self::KeepDeadCopies(QueueId(from.int32()?))),
             3 => Ok(Self::EndDeadCopies(QueueId(from.int32()?))),
+            4 => from
+                .list(NOTED_USERS_MAX, |from| Ok((QueueId(from.int32()?), User::decode(from)?)))
+                .map(Self::NoteUsers),
             _ => Err(from.error()),
         }
     }

@@ -29,6 +29,12 @@ pub(super) const SCHEDULES: &str = "engine:schedules";
 pub(super) const STARTS: &str = "engine:schedule-starts";
 /// Unix milliseconds, only in a command: the time of day of a declaration, from which stamps may have drifted. Since 3.
 pub(super) const DECLARED_AT: &str = "engine:declared-at";
+/// JSON of the service: the queue that the brokers drain into this one, without its key. Since 6.
+pub(super) const SOURCE: &str = "engine:source";
+/// JSON of the service: the access key for that queue. Backups omit it. Since 6.
+pub(super) const SOURCE_KEY: &str = "engine:source-key";
+/// `ID TARGET SECRET`, which only the service parses: the key by which another queue drains this one. Backups omit it. Since 6.
+pub(super) const DRAIN_KEY: &str = "engine:drain-key";
 
 /// The name of the target of a redrive. Since 2.
 pub(super) fn redrive_target(number: u64) -> Box<str> {

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::{
     Catalogue, Growth, Labels, MEMBERS_MAX, Owner, PastRedrive, QueueEntry, Redrive, Removal, Rewind, Role,
-    Seat, TrashCause, TrashEntry, row_key,
+    Seat, TrashCause, TrashEntry, User, row_key,
 };
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::ledger::Tally;
-use crate::limits::{MEMBER_CHANGES_MAX, REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
+use crate::limits::{MEMBER_CHANGES_MAX, REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX, USERS_MAX};
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
 use crate::version::EngineVersion;
@@ -40,6 +40,22 @@ impl Catalogue {
         rows
     }
 
+    /// A row without the key of its queue's source, and without its drain key. None: it has neither.
+    ///
+    /// # Errors
+    /// When the row is damaged.
+    pub fn without_link_keys(key: &RowKey, row: &[u8]) -> Result<Option<Vec<u8>>, DecodeError> {
+        let mut alone = Self::default();
+        alone.restore(key, row)?;
+        let has_keys = |labels: &Labels| labels.source_key().is_some() || labels.drain_key().is_some();
+        let Some(entry) = alone.queues.values_mut().find(|entry| has_keys(&entry.labels)) else {
+            return Ok(None);
+        };
+        let labels = entry.labels.with_source(entry.labels.source(), None).with_drain_key(None);
+        Arc::make_mut(entry).labels = labels;
+        Ok(alone.row(key))
+    }
+
     fn row(&self, key: &RowKey) -> Option<Vec<u8>> {
         let mut out = Writer::with_format(FORMAT);
         match key {
@@ -61,7 +77,7 @@ impl Catalogue {
                 self.trash.get(QueueEpoch { queue: *queue, epoch: next - 1 })?.encode(&mut out);
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
-                Some(name) => self.queues[name].encode(&mut out),
+                Some(name) => self.queues[name].encode(self.users(epoch.queue), &mut out),
                 None => {
                     let removal = self.removals.get(&epoch.queue)?;
                     out.u8(REMOVAL).int(removal.revision).blob(removal.name.as_bytes()).int(removal.at_ms);
@@ -110,6 +126,9 @@ impl Catalogue {
             }
             RowKey::Queue(epoch) if from.rest().first() != Some(&REMOVAL) => {
                 self.list(Arc::new(QueueEntry::decode(epoch.queue, &mut from)?));
+                if !from.is_empty() {
+                    self.users.set(epoch.queue, from.list(USERS_MAX, User::decode)?);
+                }
             }
             RowKey::Queue(epoch) => {
                 from.u8()?;
@@ -124,8 +143,8 @@ impl Catalogue {
 }
 
 impl QueueEntry {
-    /// Must come last in its row.
-    fn encode(&self, out: &mut Writer) {
+    /// Must come last in its row. [`Self::decode`] leaves the users unread.
+    fn encode(&self, users: &[User], out: &mut Writer) {
         self.role.encode(out).int(self.revision).blob(self.name.as_bytes());
         Owner::encode(self.owner.as_ref(), out);
         out.int(u64::from(self.shards));
@@ -135,8 +154,11 @@ impl QueueEntry {
         Redrive::encode(self.redrive.as_ref(), out);
         self.labels.encode(out);
         self.attributes.encode(out);
-        if !self.past_redrives.is_empty() {
+        if !self.past_redrives.is_empty() || !users.is_empty() {
             out.list(&self.past_redrives, PastRedrive::encode);
+        }
+        if !users.is_empty() {
+            out.list(users, User::encode);
         }
     }
 
@@ -174,7 +196,7 @@ impl TrashEntry {
         for queue in [self.returns_to, self.dead_letter_queue] {
             out.int_option(queue.map(|id| id.0.into()));
         }
-        self.queue.encode(out);
+        self.queue.encode(&[], out);
     }
 
     fn decode(queue: QueueId, from: &mut Reader<'_>) -> Result<Self, DecodeError> {

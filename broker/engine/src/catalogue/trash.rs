@@ -39,7 +39,7 @@ pub struct TrashEntry {
     pub cause: TrashCause,
     /// The stamp of that, or of the change that stopped its return.
     pub at_ms: u64,
-    /// Its queue as it was then, without owner, grants, schedules and the settings of a subscription. The tenant stays.
+    /// Its queue as it was then, without owner, grants, schedules, source, drain key and the settings of a subscription. The tenant stays.
     pub queue: Arc<QueueEntry>,
     /// The queue or subscription to which its messages are on their way; None: nobody has asked for that.
     pub returns_to: Option<QueueId>,
@@ -178,8 +178,12 @@ impl Catalogue {
         let owning = queue.parks_for().and_then(|id| self.entry(id)).map_or(queue, Arc::as_ref);
         // A declaration brings its grants again, but those of a creator stand only in a tag.
         let grants = owning.labels.creator().and(owning.labels.grants());
-        let mut labels =
-            owning.labels.with_grants(grants).with_schedules(None).with_retained_by(owning.tenant());
+        let mut labels = owning
+            .labels
+            .with_grants(grants)
+            .with_schedules(None)
+            .without_links()
+            .with_retained_by(owning.tenant());
         if let Some(policy) = queue.attributes.dead_letter
             && let Some(target) = self.name_of(policy.queue)
         {

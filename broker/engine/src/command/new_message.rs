@@ -1,5 +1,6 @@
 //! A message that a command stores, and how it is written.
 
+use crate::attributes::QueueId;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::limits::PRIORITY_MAX;
 use crate::tick::Tick;
@@ -7,6 +8,7 @@ use crate::transfer::{Sequence, Transfer};
 
 // An origin is stored as a byte and up to 128 bits. A client's are its priority and its deduplication hash; the others have these bytes.
 const TICK: u8 = 0x40;
+const DEAD_LETTER: u8 = 0x60;
 const TRANSFER: u8 = 0x80;
 /// Added to [`TRANSFER`].
 const FAN_OUT: u8 = 0x01;
@@ -54,6 +56,29 @@ pub enum Origin {
     },
     /// A schedule. The message is the only one of its send.
     Tick(Tick),
+    /// The broker, which has pulled a dead letter from a source. It needs engine version 6.
+    DeadLetter(PulledDeadLetter),
+}
+
+/// The queue to which a redrive takes a pulled dead letter, and 96 bits of its hash for the deduplication window.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PulledDeadLetter(u128);
+
+impl PulledDeadLetter {
+    /// A dead letter that counts as given up by `source`.
+    pub fn new(source: QueueId, deduplication: Option<u128>) -> Self {
+        Self((u128::from(source.0) << 96) | deduplication.map_or(0, |hash| (hash >> 32) | 1))
+    }
+
+    pub(crate) fn source(self) -> QueueId {
+        QueueId((self.0 >> 96) as u32)
+    }
+
+    /// The bits are repeated, so that no part of the hash is the same for all messages.
+    fn deduplication(self) -> Option<u128> {
+        let bits = self.0 & (u128::MAX >> 32);
+        (bits != 0).then_some((bits << 32) | (bits >> 64))
+    }
 }
 
 impl NewMessage {
@@ -66,6 +91,7 @@ impl NewMessage {
     pub fn deduplication(&self) -> Option<u128> {
         match self.origin {
             Origin::Client { deduplication, .. } | Origin::Transfer { deduplication, .. } => deduplication,
+            Origin::DeadLetter(pulled) => pulled.deduplication(),
             Origin::SequencedTransfer { .. } | Origin::Tick(_) => None,
         }
     }
@@ -76,6 +102,7 @@ impl NewMessage {
             Origin::Client { deduplication, .. } | Origin::Transfer { deduplication, .. } => {
                 *deduplication = hash
             }
+            Origin::DeadLetter(pulled) => *pulled = PulledDeadLetter::new(pulled.source(), hash),
             Origin::SequencedTransfer { .. } | Origin::Tick(_) => {}
         }
     }
@@ -84,7 +111,7 @@ impl NewMessage {
     pub fn transfer(&self) -> Option<Transfer> {
         match self.origin {
             Origin::Transfer { kind, .. } | Origin::SequencedTransfer { kind, .. } => Some(kind),
-            Origin::Client { .. } | Origin::Tick(_) => None,
+            Origin::Client { .. } | Origin::Tick(_) | Origin::DeadLetter(_) => None,
         }
     }
 
@@ -137,6 +164,7 @@ impl Origin {
             Self::Transfer { kind, deduplication } => (transfer(kind), deduplication),
             Self::SequencedTransfer { kind, sequence } => (transfer(kind) | SEQUENCED, Some(sequence.pack())),
             Self::Tick(tick) => (TICK, Some(tick.pack())),
+            Self::DeadLetter(pulled) => (DEAD_LETTER, Some(pulled.0)),
         }
     }
 
@@ -146,11 +174,28 @@ impl Origin {
         Some(match bits {
             _ if byte <= PRIORITY_MAX => Self::Client { priority: byte, deduplication: bits },
             Some(bits) if byte == TICK => Self::Tick(Tick::unpack(bits)),
+            Some(bits) if byte == DEAD_LETTER => Self::DeadLetter(PulledDeadLetter(bits)),
             Some(bits) if is_transfer && byte & SEQUENCED != 0 => {
                 Self::SequencedTransfer { kind, sequence: Sequence::unpack(bits) }
             }
             _ if is_transfer => Self::Transfer { kind, deduplication: bits },
             _ => return None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pulled_dead_letter_keeps_its_source_and_its_hash() {
+        for hash in [None, Some(0), Some(u128::MAX)] {
+            let pulled = PulledDeadLetter::new(QueueId(7), hash);
+            let (byte, bits) = Origin::DeadLetter(pulled).pack();
+            assert_eq!(Origin::unpack(byte, bits), Some(Origin::DeadLetter(pulled)));
+            assert_eq!((pulled.source(), pulled.deduplication().is_some()), (QueueId(7), hash.is_some()));
+            assert_eq!(PulledDeadLetter::new(QueueId(7), pulled.deduplication()), pulled);
+        }
     }
 }

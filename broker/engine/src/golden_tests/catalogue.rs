@@ -5,7 +5,7 @@ use super::{Cases, attributes, check, version, within};
 use crate::attributes::{AttributesPatch, DeadLetterChange, DeadLetterRule, DeduplicationScope, QueueId};
 use crate::catalogue::{
     CatalogueCommand, DeletionPolicy, DeliveryFailure, Growth, Health, LabelChange, Labels, Member, Owner,
-    PutMode, Realm, Settings, TopicCommand, TopicPut, TrashCommand,
+    PutMode, Realm, Settings, TopicCommand, TopicPut, TrashCommand, User,
 };
 use crate::shard::RedriveProgress;
 
@@ -74,7 +74,7 @@ fn commands() -> Cases<CatalogueCommand> {
     let ended =
         RedriveProgress { number: 408, total: 409, moved: 410, kept: 411, is_running: true, shards: 412 };
     cases! {
-        by std::convert::identity, besides C::Topic(_) | C::Trash(_) | C::KeepDeadCopies(_) | C::EndDeadCopies(_),
+        by std::convert::identity, besides C::Topic(_) | C::Trash(_) | C::KeepDeadCopies(_) | C::EndDeadCopies(_) | C::NoteUsers(_),
         "found": C::Found { .. } => C::Found { cluster_id: CLUSTER, handle_key, members: members() },
         "set-members": C::SetMembers { .. } => C::SetMembers { members: members() },
         "replace-volume": C::ReplaceVolume { .. } => C::ReplaceVolume { node: 413, volume: VOLUME },
@@ -195,7 +195,7 @@ fn commands_keep_their_bytes() {
 
 #[test]
 fn operations_keep_their_bytes() {
-    use CatalogueCommand::{EndDeadCopies, KeepDeadCopies, Trash};
+    use CatalogueCommand::{EndDeadCopies, KeepDeadCopies, NoteUsers, Trash};
     use TrashCommand as T;
     let all = cases! {
         by std::convert::identity, besides _,
@@ -207,6 +207,7 @@ fn operations_keep_their_bytes() {
         "trash.evict": Trash(T::Evict { .. }) => Trash(T::Evict { id: 807, messages: 808 }),
         "keep-dead-copies": KeepDeadCopies(_) => KeepDeadCopies(QueueId(809)),
         "end-dead-copies": EndDeadCopies(_) => EndDeadCopies(QueueId(810)),
+        "note-users": NoteUsers(_) => NoteUsers(vec![(QueueId(811), User { name: name(), sent_ms: 812, received_ms: 813 })]),
     };
     check("catalogue-operations", &all, CatalogueCommand::encode, CatalogueCommand::decode_operation);
 }

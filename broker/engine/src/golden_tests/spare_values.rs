@@ -6,7 +6,7 @@ use super::shard::{DELIVERY, message, put, send, update};
 use super::{Cases, attributes, check, version, within};
 use crate::attributes::{AttributesPatch, FORMER_MAX_DELAYED, QueueAttributes, QueueId, QueueSettings};
 use crate::catalogue::CatalogueCommand;
-use crate::command::{Command, NewMessage, Origin, StaleHandle};
+use crate::command::{Command, NewMessage, Origin, PulledDeadLetter, StaleHandle};
 use crate::meaning::{Action, QueueUpdate, TrashedEpoch};
 use crate::message::{DeliveryId, QueueEpoch};
 use crate::tick::{Progress, Tick};
@@ -35,6 +35,7 @@ fn origins() -> Cases<NewMessage> {
         "move.sequence": O::SequencedTransfer { kind: Move, .. } => O::SequencedTransfer { kind: Move, sequence },
         "fan-out": O::Transfer { kind: FanOut, .. } => O::Transfer { kind: FanOut, deduplication },
         "fan-out.sequence": O::SequencedTransfer { kind: FanOut, .. } => O::SequencedTransfer { kind: FanOut, sequence },
+        "dead-letter": O::DeadLetter(_) => O::DeadLetter(PulledDeadLetter::new(QueueId(0x4142_4344), deduplication)),
     };
     within(all, from)
 }

@@ -4,12 +4,12 @@ use super::carried::Lease;
 use super::{Cause, Context, DELAYED_LANE, Hidden, Move, Queue, priority_lane, relist};
 use crate::attributes::FORMER_MAX_DELAYED;
 use crate::chunk::ChunkKey;
-use crate::command::NewMessage;
+use crate::command::{NewMessage, Origin};
 use crate::faults::{self, Fault, scaled};
 use crate::lane::{Lane, Record, State};
 use crate::limits::{CARRIED_LEASES_MAX, CHUNK_MESSAGES, OWN_LANES_MAX};
 use crate::memory::{DELAY_BYTES, GROUP_BYTES, ID_BYTES, SLOT_BYTES};
-use crate::message::{BodyRef, DEFAULT_LANE, LaneId, Slot};
+use crate::message::{BodyRef, DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
 use crate::outcome::{Outcome, Refusal};
 use crate::row::RowKey;
 use crate::shared_lanes;
@@ -104,7 +104,15 @@ impl Queue {
                 }
                 self.deduplication.insert(hash, body, self.epoch, context);
             }
-            let slot = Slot::new(body, message.bytes, context.stamp_ms);
+            let mut slot = Slot::new(body, message.bytes, context.stamp_ms);
+            if let Origin::DeadLetter(pulled) = message.origin {
+                slot.dead_letter = Some(DeadLetter {
+                    source: pulled.source(),
+                    reason: DeadLetterReason::ReceiveCount,
+                    moved_ms: context.stamp_ms,
+                    earlier_receives: 0,
+                });
+            }
             let group = self.group_of(message);
             let shared = self.shared_lane_for(group, context.engine);
             let id = self.store(

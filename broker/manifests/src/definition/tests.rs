@@ -52,6 +52,25 @@ fn all_rules(about_changes: bool) -> BTreeSet<String> {
 }
 
 #[test]
+fn a_refused_url_shows_neither_password_nor_query() {
+    for url in [
+        "https://id:made-up@sqs.example/1/jobs",
+        "sqs://id:made-up/more@",
+        "id:made-up@sqs.example/1/jobs",
+        "https://sqs.example/1/jobs?to=a@b&token=made-up",
+    ] {
+        for source in [serde_json::json!({ "url": url }), url.into()] {
+            let queue = serde_json::json!({
+                "apiVersion": API_VERSION, "kind": "Queue", "metadata": { "name": "jobs" }, "spec": { "source": source },
+            });
+            let errors = format!("{:?}", Kind::Queue.check(queue).unwrap_err());
+            assert!(errors.contains("may hold a secret") && !errors.contains("made-up"), "{errors}");
+        }
+    }
+    assert_eq!(words::quoted("ftp://sqs.example/1/jobs"), r#""ftp://sqs.example/1/jobs""#);
+}
+
+#[test]
 fn right_objects_are_taken_as_they_are_written_and_as_they_are_kept() {
     for (text, kind, object) in VALID.iter().flat_map(|cases| documents(cases)) {
         let kept = kind.check(object).unwrap_or_else(|errors| panic!("{errors:?}\n{text}"));

@@ -22,6 +22,8 @@ const PATTERNS: &[(&str, &str)] = &[
     ),
     (r"^[A-Za-z0-9_-]+(\.fifo)?$", "letters, digits, '-' and '_', and it may end in '.fifo'"),
     (r"^https?://[^\s/?#@]+([/?]\S*)?$", "an http:// or https:// URL without user and password"),
+    (r"^https?://[^\s/?#@]+/[^\s?#]+$", "the URL of a queue, without user, password, query and fragment"),
+    ("^[a-z0-9-]+$", "lower-case letters, digits and '-'"),
     (r"^https://[^\s/?#@]+(/[^\s?#]*)?$", "an https:// URL without user, password, query and fragment"),
     (r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$", "the name of a namespace, or '*'"),
     (r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$", "the name of a ServiceAccount without its namespace, or '*'"),
@@ -75,8 +77,16 @@ pub(super) fn shown(value: &Value) -> String {
     }
 }
 
-/// A user's text in quotes, cut when it is long.
+/// A user's text in quotes, cut when it is long. Of a URL with a user, a query or a fragment, only the scheme is shown.
 pub(super) fn quoted(text: &str) -> String {
+    // The parts of a malformed URL cannot be told apart: a password may have a '/', and a query an '@'.
+    if let Some((start, rest)) = text.split_once(':')
+        && rest.contains(['@', '?', '#'])
+    {
+        let is_scheme = rest.starts_with("//") && start.len() <= QUOTED_LENGTH_MAX;
+        let shown = if is_scheme { format!("{start}://") } else { String::new() };
+        return format!("{shown:?}… (the rest may hold a secret)");
+    }
     if text.chars().count() <= QUOTED_LENGTH_MAX {
         return format!("{text:?}");
     }

@@ -1,4 +1,4 @@
-//! Kubernetes Secrets in manifests, from which Subscriptions get their credentials when there is no cluster.
+//! Kubernetes Secrets in manifests, from which Subscriptions and sources get their credentials when there is no cluster.
 
 use std::collections::HashMap;
 
@@ -34,7 +34,7 @@ impl Secrets {
         }
     }
 
-    pub(super) fn get(&self, namespace: &str, name: &str, key: &str) -> Option<Secret> {
+    pub(crate) fn get(&self, namespace: &str, name: &str, key: &str) -> Option<Secret> {
         self.0
             .get(&[namespace, name].map(str::to_owned))?
             .get(key)

@@ -76,6 +76,7 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
             json!({"command": "raiseArchiveFloor", "queue": id.0, "floorMs": floor_ms})
         }
         CatalogueCommand::IfOwned { command, .. } => of_catalogue(command),
+        CatalogueCommand::NoteUsers(uses) => json!({"command": "noteUsers", "users": uses.len()}),
         CatalogueCommand::Trash(_)
         | CatalogueCommand::KeepDeadCopies(_)
         | CatalogueCommand::EndDeadCopies(_) => {

@@ -120,6 +120,7 @@ fn queue_memory(catalogue: &Catalogue, state_bytes: usize) -> QueueMemory {
     QueueMemory {
         queues: catalogue.queues().size_hint().0 as u64,
         shards: catalogue.shards(),
+        user_bytes: catalogue.user_bytes() as u64,
         limit_bytes: limit_bytes(state_bytes as u64),
     }
 }

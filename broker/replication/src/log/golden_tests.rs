@@ -82,6 +82,7 @@ fn sends() -> Whole {
         sender: Some("sender".into()),
         tags: vec!["tag".into()],
         trace: Some("trace".into()),
+        first_sent_ms: None,
     };
     let message = |bytes, has_head| NewMessage {
         bytes,

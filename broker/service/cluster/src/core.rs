@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use cmq_engine::attributes::{QueueId, QueueSettings};
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueOutcome};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueOutcome, Labels};
 use cmq_engine::codec::{Reader, Writer};
-use cmq_engine::version::RATE_SINCE;
+use cmq_engine::version::{RATE_SINCE, SOURCES_SINCE};
 use cmq_replication::backup::NotNow;
 use cmq_replication::runtime::{NodeHandle, QueryError};
 use cmq_replication::{Reply, Request};
@@ -17,6 +17,7 @@ use tokio::sync::{RwLock, Semaphore};
 use crate::directory::Directory;
 use crate::handle::Handles;
 use crate::rates::Limiter;
+use crate::recording::uses::Use;
 use crate::recording::{CallerName, Notes, Recorder};
 use crate::refusals::{Limit, RecentRefusals};
 use crate::replica::Replica;
@@ -104,8 +105,18 @@ impl ClusterCore {
         tokio::try_join!(self.refresh(), shards).map(drop)
     }
 
-    /// Refuses the settings that a member could not read under the engine version in force.
-    pub async fn check_engine_knows(&self, settings: &QueueSettings) -> Result<(), ServiceError> {
+    /// Refuses the settings and labels that a member could not read under the engine version in force.
+    pub async fn check_engine_knows(
+        &self,
+        settings: &QueueSettings,
+        labels: &Labels,
+    ) -> Result<(), ServiceError> {
+        let link = labels.source().map(|_| "source").or(labels.drain_key().map(|_| "drainTo"));
+        if let Some(field) = link
+            && !self.replica.catalogue_has_reached(SOURCES_SINCE).await?
+        {
+            return Err(ServiceError::EngineWaits(field));
+        }
         if settings.receives_per_second.is_some() && !self.replica.catalogue_has_reached(RATE_SINCE).await? {
             return Err(ServiceError::EngineWaits("receivesPerSecond"));
         }
@@ -114,8 +125,8 @@ impl ClusterCore {
 
     /// Has a command applied to the catalogue. A refusal is part of the outcome.
     pub async fn apply_command(&self, command: CatalogueCommand) -> Result<CatalogueOutcome, ServiceError> {
-        if let CatalogueCommand::Put { attributes, .. } = &command {
-            self.check_engine_knows(&attributes.settings).await?;
+        if let CatalogueCommand::Put { attributes, labels, .. } = &command {
+            self.check_engine_knows(&attributes.settings, labels).await?;
         }
         match self.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(outcome) => Ok(outcome),
@@ -142,6 +153,13 @@ impl ClusterCore {
     /// The notes of a call about a queue, topic or subscription. None: it is not traced.
     pub fn notes<'a>(&'a self, caller: Option<&'a CallerName>, place: QueueId) -> Option<Notes<'a>> {
         Notes::begin(&self.recorder, &self.node, caller, place)
+    }
+
+    /// Counts a caller among the users of a queue or topic. The broker itself is none.
+    pub fn note_use(&self, caller: Option<&CallerName>, place: QueueId, kind: Use) {
+        if let Some(caller) = caller {
+            self.recorder.uses().note(place, caller.identity(), kind, self.clock().0);
+        }
     }
 
     /// What makes UUIDs of message numbers. Fails until the cluster is founded.

@@ -5,8 +5,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use cmq_admin::access::Identity;
+use cmq_admin::topics::Secret;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Seat};
+use cmq_engine::catalogue::{CatalogueEvent, Labels, QueueEntry, Seat};
 use cmq_replication::NodeId;
 use parking_lot::RwLock;
 use tokio::sync::futures::Notified;
@@ -14,6 +15,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::Scope;
 use crate::handle::Handles;
+use crate::moving::{drain_key_id, drain_secret};
 use crate::types::{QueuePage, QueueSummary};
 
 /// The catalogue as one caller sees it: the queues by name and number, without those outside of its scope; cheap to clone.
@@ -29,6 +31,7 @@ struct DirectoryState {
     queues: RwLock<Queues>,
     rights_changes: Notify,
     schedule_changes: watch::Sender<()>,
+    source_changes: watch::Sender<()>,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +40,8 @@ struct Queues {
     by_id: HashMap<QueueId, Arc<QueueEntry>>,
     /// Each name in lower case, with its queue. CMQ checks it at every creation.
     by_folded_name: BTreeSet<(String, QueueId)>,
+    /// The id of each drain key, with its queue.
+    by_drain_key: BTreeSet<(String, QueueId)>,
     /// The members that are to stay.
     wanted: Vec<NodeId>,
     shards: u16,
@@ -45,10 +50,11 @@ struct Queues {
 }
 
 impl Queues {
-    fn affects_schedules(&self, event: &CatalogueEvent) -> bool {
+    /// Whether an event may be about a queue that `has` something, or had it.
+    fn affects(&self, event: &CatalogueEvent, has: fn(&Labels) -> bool) -> bool {
         match event {
             CatalogueEvent::Put(new) | CatalogueEvent::Removed(new) => {
-                self.by_id.get(&new.id).into_iter().chain([new]).any(|it| it.labels.schedules().is_some())
+                self.by_id.get(&new.id).into_iter().chain([new]).any(|it| has(&it.labels))
             }
             other => matches!(other, CatalogueEvent::Reloaded(_)),
         }
@@ -57,6 +63,10 @@ impl Queues {
 
 fn folded(entry: &QueueEntry) -> (String, QueueId) {
     (entry.name.to_ascii_lowercase(), entry.id)
+}
+
+fn drained(entry: &QueueEntry) -> Option<(String, QueueId)> {
+    Some((drain_key_id(entry)?.to_owned(), entry.id))
 }
 
 impl Directory {
@@ -85,11 +95,19 @@ impl Directory {
         self.shared.schedule_changes.subscribe()
     }
 
+    /// Is marked whenever a queue that has or had a source changes.
+    pub fn source_changes(&self) -> watch::Receiver<()> {
+        self.shared.source_changes.subscribe()
+    }
+
     /// Takes a change of the catalogue that is not about a hidden queue. So no call about queues finds one.
     pub fn apply(&self, event: CatalogueEvent) {
         let mut queues = self.shared.queues.write();
-        if queues.affects_schedules(&event) {
+        if queues.affects(&event, |labels| labels.schedules().is_some()) {
             self.shared.schedule_changes.send_replace(());
+        }
+        if queues.affects(&event, Labels::has_source) {
+            self.shared.source_changes.send_replace(());
         }
         match event {
             CatalogueEvent::Members(seats) => {
@@ -100,13 +118,20 @@ impl Directory {
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
                 queues.by_folded_name = entries.iter().map(|entry| folded(entry)).collect();
+                queues.by_drain_key = entries.iter().filter_map(|entry| drained(entry)).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
                 self.shared.rights_changes.notify_waiters();
             }
             CatalogueEvent::Put(entry) => {
                 let old = queues.by_id.insert(entry.id, entry.clone());
+                if let Some(key) = old.as_deref().and_then(drained) {
+                    queues.by_drain_key.remove(&key);
+                }
+                queues.by_drain_key.extend(drained(&entry));
                 if old.is_some_and(|old| {
-                    old.namespace() != entry.namespace() || old.labels.grants() != entry.labels.grants()
+                    old.namespace() != entry.namespace()
+                        || old.labels.grants() != entry.labels.grants()
+                        || old.labels.drain_key() != entry.labels.drain_key()
                 }) {
                     self.shared.rights_changes.notify_waiters();
                 }
@@ -114,7 +139,9 @@ impl Directory {
                 queues.by_name.insert(entry.name.clone(), entry);
             }
             CatalogueEvent::Removed(entry) => {
-                queues.by_id.remove(&entry.id);
+                if let Some(key) = queues.by_id.remove(&entry.id).as_deref().and_then(drained) {
+                    queues.by_drain_key.remove(&key);
+                }
                 queues.by_folded_name.remove(&folded(&entry));
                 queues.by_name.remove(&entry.name);
             }
@@ -166,6 +193,15 @@ impl Directory {
     /// The queue of this number.
     pub fn find_id(&self, id: QueueId) -> Option<Arc<QueueEntry>> {
         self.read(|queues| queues.by_id.get(&id).filter(|entry| self.shows(entry)).cloned())
+    }
+
+    /// The secret of the drain key of this id, while a queue has that key.
+    pub fn drain_secret(&self, key_id: &str) -> Option<Secret> {
+        let all = (key_id.to_owned(), QueueId(0))..=(key_id.to_owned(), QueueId(u32::MAX));
+        self.read(|queues| {
+            let mut found = queues.by_drain_key.range(all).filter_map(|(_, id)| queues.by_id.get(id));
+            drain_secret(found.find(|entry| self.shows(entry))?)
+        })
     }
 
     /// The name of the queue of this number.

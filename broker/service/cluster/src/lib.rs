@@ -13,6 +13,7 @@ pub mod grants;
 pub mod handle;
 pub mod members;
 mod memory;
+pub mod moving;
 pub mod node;
 pub mod origin;
 mod place;

@@ -12,6 +12,7 @@ pub mod recorder;
 pub mod store;
 #[cfg(test)]
 mod tests;
+pub mod uses;
 
 pub use caller::CallerName;
 pub use notes::{Consuming, Notes, trace_id};

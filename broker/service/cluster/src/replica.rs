@@ -15,7 +15,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use cmq_engine::catalogue::Catalogue;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{Catalogue, User};
 use cmq_engine::shard::Shard;
 use cmq_replication::driver::Driver;
 use cmq_replication::figures::{DriverFigures, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage};
@@ -109,6 +110,14 @@ impl Replica {
     /// None: the catalogue is not here.
     pub(crate) async fn cluster_id(&self) -> Queried<Option<u128>> {
         self.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id)).await
+    }
+
+    /// The stored users of one queue or topic, which are few.
+    pub async fn users(&self, queue: QueueId) -> Queried<Vec<User>> {
+        let _permit = self.client_queries.acquire().await;
+        self.node
+            .query(move |driver| driver.catalogue().map(|it| it.users(queue).to_vec()).unwrap_or_default())
+            .await
     }
 
     /// The members as this broker knows them. It asks no other broker.

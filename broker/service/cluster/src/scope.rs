@@ -10,8 +10,8 @@ use cmq_engine::catalogue::{Creator, QueueEntry};
 use tokio::sync::watch;
 
 use crate::credentials::Starter;
-use crate::grants;
 use crate::types::ServiceError;
+use crate::{grants, moving};
 
 /// The queues of some namespaces, or those that grant an identity any right.
 #[derive(Debug)]
@@ -19,6 +19,7 @@ pub struct Scope {
     namespaces: Vec<String>,
     identity: Option<Identity>,
     static_key: Option<String>,
+    drain_key: Option<String>,
     is_console: bool,
     is_self_service: bool,
     may_create: bool,
@@ -32,6 +33,7 @@ impl Scope {
             namespaces,
             identity: None,
             static_key: None,
+            drain_key: None,
             is_console: false,
             is_self_service: false,
             may_create: false,
@@ -42,6 +44,16 @@ impl Scope {
     /// The scope of an identity. It has only what is granted, also in its own namespace.
     pub fn of_identity(identity: Identity) -> Self {
         Self { identity: Some(identity), ..Self::new(Vec::new()) }
+    }
+
+    /// The scope of the drain key of this id: the queue that has the key, for as long as it has it.
+    pub fn of_drain_key(id: &str) -> Self {
+        Self { drain_key: Some(id.into()), ..Self::new(Vec::new()) }
+    }
+
+    /// Whether it is that of a drain key.
+    pub fn is_drain(&self) -> bool {
+        self.drain_key.is_some()
     }
 
     /// The scope of a team in the admin API, which lists stored names and so must accept them.
@@ -126,6 +138,9 @@ impl Scope {
     }
 
     pub(crate) fn has(&self, queue: &QueueEntry) -> bool {
+        if let Some(id) = &self.drain_key {
+            return moving::drain_key_id(queue) == Some(id.as_str());
+        }
         match &self.identity {
             Some(identity) => grants::allow(queue, identity, Right::View),
             None => queue

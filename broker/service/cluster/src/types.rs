@@ -107,7 +107,7 @@ pub struct ReceivedMessage {
     pub body: Bytes,
     /// What came beside the body.
     pub head: MessageHead,
-    /// Unix milliseconds of the send.
+    /// Unix milliseconds of the send. For a message that was pulled, that is its send to the source.
     pub sent_ms: u64,
     /// Unix milliseconds of the first receive.
     pub first_received_ms: u64,

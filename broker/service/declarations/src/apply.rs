@@ -16,6 +16,7 @@ use cmq_admin::topics::{DeclareTopicsRequest, ObjectName};
 use cmq_admin::{ApplyResponse, Loss};
 use cmq_cluster::types::ServiceError;
 use cmq_engine::catalogue::Realm;
+use cmq_model::QueueDefinition;
 use cmq_topics::omission::Guarded;
 
 use crate::Declarations;
@@ -82,6 +83,16 @@ impl Wanted {
     pub fn keep_only_queues(&mut self) {
         (self.topics, self.prune) = Default::default();
     }
+}
+
+/// Why manifests cannot declare a queue without the operator, which makes the key between two Queues. None: they can.
+pub fn needs_operator(queue: &QueueDefinition) -> Option<String> {
+    let has_queue_ref = queue.source.as_ref().is_some_and(|source| source.queue_ref.is_some());
+    let field = if has_queue_ref { "source.queueRef" } else { queue.drain_to.as_ref().map(|_| "drainTo")? };
+    Some(format!(
+        "{field} needs the operator, so cmq apply and --manifests refuse it; without one, give the new Queue a source with \
+         the url of the old one and a secretRef"
+    ))
 }
 
 impl Declarations<'_> {

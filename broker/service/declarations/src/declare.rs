@@ -29,6 +29,7 @@ use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
+pub use cmq_cluster::moving::Links;
 pub(crate) use takeover::losses_of;
 pub use takeover::{Claim, is_of_former_object};
 
@@ -48,6 +49,8 @@ pub struct QueueDeclaration {
     pub takeover: Takeover,
     /// It must be valid, and its schedules must have passed [`schedules::check`](cmq_queues::schedules::check).
     pub definition: QueueDefinition,
+    /// What its `source` and its `drainTo` refer to.
+    pub links: Links,
 }
 
 impl QueueDeclaration {
@@ -59,7 +62,7 @@ impl QueueDeclaration {
 
     /// The owner as the catalogue stores it.
     pub(crate) fn stored_owner(&self) -> Owner {
-        Owner { object: self.owner.clone(), deletion: self.definition.deletion_policy }
+        Owner { object: self.owner.clone(), deletion: self.definition.deletion_in_force() }
     }
 }
 
@@ -88,7 +91,7 @@ pub enum Leaving<'a> {
 pub struct Withdrawal {
     /// The object.
     pub owner: ObjectRef,
-    /// What becomes of the queue; None: what its last declaration said.
+    /// What becomes of the queue; None: what its last declaration said. A drain key makes it `DeleteIfEmpty`.
     pub deletion: Option<DeletionPolicy>,
     /// A queue that was created or changed after this revision is left alone; None: the revision of now.
     pub revision: Option<u64>,
@@ -230,7 +233,7 @@ impl Declarations<'_> {
 
     async fn carry_out(self, step: &Step) -> Result<(), ServiceError> {
         let command = step.command(self.core.cluster.rules.waits.recreate.as_millis() as u64);
-        self.change_declared_queue(command, step.grants().as_deref()).await
+        self.change_declared_queue(command, &step.rights()).await
     }
 }
 

@@ -91,6 +91,7 @@ impl Monitor<'_> {
             delivery,
             owners,
             quotas: self.core.queues.quotas.stats(),
+            sources: self.core.queues.source_figures(queues_max),
             driver,
             runtime: node.figures(),
             ..NodeFigures::default()

@@ -5,6 +5,7 @@ mod figures;
 pub mod problems;
 pub mod stats;
 pub mod trace;
+mod users;
 
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@
 mod figures;
 mod limits;
 pub mod log;
+mod pulls;
 mod quotas;
 mod replays;
 pub mod rules;

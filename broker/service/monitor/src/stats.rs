@@ -207,7 +207,9 @@ impl<'a> Monitor<'a> {
             history: query.with_history.then(|| self.history(Some(queue.id))),
             created_by: view::created_by(&queue.labels),
             closed: queue.attributes.closed,
+            drains_to: cmq_cluster::moving::drain_target(queue).map(Into::into),
             consumers: self.core.cluster.recorder.consumers().count(queue.id, now_ms) as u64,
+            source: self.core.queues.source_status(queue),
         });
         Ok(QueueList { queues: summaries.collect(), cursor, at_ms: wall_clock::now_ms() })
     }

@@ -17,6 +17,9 @@ impl Queues<'_> {
     /// Checks the right of the call on an entry that the caller can see.
     pub fn authorize(self, entry: &QueueEntry) -> Result<(), ServiceError> {
         match (self.caller.directory.identity(), self.caller.right) {
+            (None, right) if self.is_draining() && !matches!(right, Some(Right::Receive | Right::View)) => {
+                Err(ServiceError::AccessDenied("a drain key may only receive".into()))
+            }
             (None, _) => Ok(()),
             (Some(identity), Some(right)) if allow(entry, identity, right) => {
                 self.core.denied_creator(entry).map_or(Ok(()), |creator| {

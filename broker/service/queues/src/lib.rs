@@ -9,6 +9,7 @@ pub mod completion;
 mod confine;
 pub mod creators;
 mod deny;
+mod drain;
 pub mod grant_changes;
 mod lookup;
 pub mod manage;
@@ -17,6 +18,7 @@ pub mod names;
 pub mod quotas;
 pub mod schedules;
 pub mod send;
+pub mod source;
 
 use std::sync::{Arc, OnceLock};
 
@@ -29,6 +31,7 @@ use deny::DenyList;
 use grant_changes::GrantObserver;
 use quotas::{Holdings, Quotas};
 use schedules::SchedulesState;
+use source::SourcesState;
 
 /// The state that all [`Queues`] handles share. Its methods check no right.
 #[derive(Debug)]
@@ -46,6 +49,7 @@ pub struct QueueCore {
     pub denied: DenyList,
     grant_observer: OnceLock<Arc<dyn GrantObserver>>,
     schedules: SchedulesState,
+    sources: SourcesState,
 }
 
 impl QueueCore {
@@ -61,6 +65,7 @@ impl QueueCore {
             denied: DenyList::default(),
             grant_observer: OnceLock::default(),
             schedules: SchedulesState::default(),
+            sources: SourcesState::default(),
         }
     }
 }

@@ -61,6 +61,6 @@ impl Queues<'_> {
 
     /// The name of a queue. None: it is gone, or outside of the scope.
     pub fn name_of(self, queue: QueueId) -> Option<String> {
-        self.caller.directory.name_of(queue)
+        self.caller.directory.name_of(queue).or_else(|| self.name_of_drained_origin(queue))
     }
 }

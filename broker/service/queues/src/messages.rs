@@ -9,6 +9,7 @@ use cmq_cluster::directory::Directory;
 use cmq_cluster::failure;
 use cmq_cluster::handle::Handles;
 use cmq_cluster::recording::Consuming;
+use cmq_cluster::recording::uses::Use;
 use cmq_cluster::refusals::Limit;
 use cmq_cluster::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use cmq_engine::attributes::{DelayError, QueueId, QueueKind};
@@ -20,8 +21,10 @@ use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::{Deleted, Refusal, VisibilityChange};
 use cmq_replication::{GroupId, Receive, Received, Reply, Request};
 use futures_util::future::join_all;
+use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::drain::SHUT_OUT_WAIT;
 use crate::{QueueCore, Queues};
 
 const _: () = assert!(RECEIVED_BYTES_MAX == RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
@@ -67,6 +70,7 @@ impl<'a> Queues<'a> {
         share: &mut AnswerShare,
     ) -> Result<Vec<ReceivedMessage>, ServiceError> {
         let entry = self.find(queue).await?;
+        self.core.cluster.note_use(self.caller.name.as_ref(), entry.id, Use::Receive);
         if !self.core.cluster.limiter.receive(entry.id) {
             return Err(self.core.cluster.refuse_for_rate(entry.id));
         }
@@ -80,7 +84,19 @@ impl<'a> Queues<'a> {
             attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
         };
         let consuming = self.consuming(entry.id).waiting();
-        match self.while_in_scope(&entry, pin!(self.core.cluster.node.receive(receive, share))).await? {
+        if self.is_shut_out(&entry) {
+            sleep(wait.unwrap_or(own_wait).min(SHUT_OUT_WAIT)).await;
+            consuming.received(&[]);
+            return Ok(Vec::new());
+        }
+        let reply = pin!(async {
+            tokio::select! {
+                biased;
+                reply = self.core.cluster.node.receive(receive, share) => reply,
+                () = self.until_shut_out(entry.id), if is_fifo => Reply::Received(Vec::new()),
+            }
+        });
+        match self.while_in_scope(&entry, reply).await? {
             Reply::Received(messages) => {
                 consuming.received(&messages);
                 // Not before: the key may change while a receive waits.
@@ -242,8 +258,8 @@ fn received_message(handles: &Handles, received: Received) -> Option<ReceivedMes
         id: MessageId::of(shard, delivery.body),
         receipt_handle: handles.encode(shard, &delivery.id),
         body,
+        sent_ms: head.first_sent_ms.unwrap_or(delivery.sent_ms),
         head,
-        sent_ms: delivery.sent_ms,
         first_received_ms: delivery.first_received_ms,
         visible_again_ms: delivery.visible_again_ms,
         receive_count: delivery.receive_count,

@@ -15,6 +15,21 @@ use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
 use crate::{QueueCore, Queues};
 
+/// Qualified names that an error suggests.
+const SUGGESTED_MAX: usize = 3;
+
+/// The qualified name of the queue or topic `stored`, if its tenant calls it `name`.
+pub fn namesake(tenant: Option<&str>, stored: &str, name: &str) -> Option<String> {
+    let tenant = tenant.filter(|_| stored.ends_with(name))?;
+    Some(qualify(tenant, stored)).filter(|qualified| *qualified == qualify(tenant, name))
+}
+
+/// Words that follow "does not exist", and name these [namesakes](namesake). The caller must have a right on each.
+pub fn suggest(namesakes: impl Iterator<Item = String>) -> Option<String> {
+    let names = Vec::from_iter(namesakes.take(SUGGESTED_MAX)).join(" or ");
+    (!names.is_empty()).then(|| format!("Each namespace has its own names here; did you mean {names}?"))
+}
+
 /// The stored name of what an object of `namespace` declares as `name`. What the namespace has, or `adopts`, keeps its name.
 pub fn declared_name<E: Deref<Target = QueueEntry>>(
     naming: Naming,
@@ -57,6 +72,17 @@ impl<'a> Queues<'a> {
     /// What the caller calls a queue. Frameworks search lists for the names that they know.
     pub fn local_queue_name<'n>(self, stored: &'n str) -> Cow<'n, str> {
         self.localize(stored, &|name| self.core.any_queue(name))
+    }
+
+    /// For the error about a missing queue: the qualified names of the caller's queues that other namespaces call `name`.
+    pub fn suggest_queues(self, name: &str) -> Option<String> {
+        if self.naming() != Naming::PerNamespace {
+            return None;
+        }
+        let qualified = |entry: &QueueEntry| namesake(entry.tenant(), &entry.name, name);
+        let (seen, _) =
+            self.caller.directory.page_after(None, SUGGESTED_MAX, |entry| qualified(entry).is_some());
+        suggest(seen.iter().filter_map(|entry| qualified(entry)))
     }
 
     /// The stored name of the queue that `namespace` declares as `name`.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cmq_cluster::directory::Directory;
 use cmq_cluster::failure;
 use cmq_cluster::recording::CallerName;
+use cmq_cluster::recording::uses::Use;
 use cmq_cluster::types::{MessageId, Outgoing, ServiceError};
 use cmq_engine::attributes::{QueueKind, check_delay};
 use cmq_engine::catalogue::QueueEntry;
@@ -29,6 +30,7 @@ impl Queues<'_> {
     /// Queue missing, a limit or the rate of the queue, or the broker cannot take the call now.
     pub async fn send(self, queue: &str, messages: Vec<Outgoing>) -> Result<Vec<MessageId>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
+        self.core.check_source_is_empty(&entry)?;
         messages.iter().try_for_each(|message| check(&entry, message))?;
         self.core.admit_messages(&entry, messages.len())?;
         self.core.store(&self.caller.directory, self.caller.name.as_ref(), &entry, messages).await
@@ -45,6 +47,7 @@ impl Queues<'_> {
         messages: Vec<Outgoing>,
     ) -> Result<Vec<Result<MessageId, ServiceError>>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
+        self.core.check_source_is_empty(&entry)?;
         self.core.admit_messages(&entry, messages.len())?;
         let mut sent: Vec<_> = messages.iter().map(|_| Err(ServiceError::Unknown)).collect();
         let mut together: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
@@ -77,6 +80,7 @@ impl Queues<'_> {
     /// As [`Queues::find`], and counts one send against the rate of the queue.
     pub async fn find_for_send(self, queue: &str) -> Result<std::sync::Arc<QueueEntry>, ServiceError> {
         let entry = self.find(queue).await?;
+        self.core.cluster.note_use(self.caller.name.as_ref(), entry.id, Use::Send);
         if self.core.cluster.limiter.send(entry.id) {
             Ok(entry)
         } else {

@@ -66,6 +66,7 @@ mod matching;
 mod memory;
 mod names;
 pub mod omission;
+mod others;
 mod outbox;
 mod overflow;
 mod overview;

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use cmq_admin::names::Naming;
 use cmq_admin::topics::{DeclareTopicsRequest, Target};
 use cmq_engine::catalogue::{QueueEntry, Realm};
-use cmq_queues::names::declared_name;
+use cmq_queues::names::{declared_name, namesake, suggest};
 
 use crate::{SubscriptionSettings, TopicCore, Topics};
 
@@ -17,6 +18,17 @@ impl Topics<'_> {
     /// What the caller calls a topic.
     pub fn local_topic_name<'a>(self, stored: &'a str) -> Cow<'a, str> {
         self.queues().localize(stored, &|name| self.core.any_topic(name))
+    }
+
+    /// For the error about a missing topic: the qualified names of the caller's topics that other namespaces call `name`.
+    pub fn suggest_topics(self, name: &str) -> Option<String> {
+        if self.queues().naming() != Naming::PerNamespace {
+            return None;
+        }
+        suggest(self.core.index.topics().iter().filter_map(|topic| {
+            namesake(topic.entry().tenant(), &topic.name, name)
+                .filter(|_| self.sees(topic) && !topic.is_closed())
+        }))
     }
 
     /// Replaces the names of topics and queues in declarations by their stored names.

@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use cmq_cluster::recording::CallerName;
+use cmq_cluster::recording::uses::Use;
 use cmq_cluster::types::{BATCH_MESSAGES_MAX, MessageId, PublishId, ServiceError};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
@@ -82,6 +83,7 @@ impl Topics<'_> {
                 "this access key may not publish to the topic; add its namespace to the Topic's publishers",
             ));
         }
+        self.core.cluster.note_use(self.caller.name.as_ref(), topic.id, Use::Send);
         if !self.core.cluster.limiter.send(topic.id) {
             return Err(self.core.cluster.refuse_for_rate(topic.id).into());
         }

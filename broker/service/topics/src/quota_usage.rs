@@ -1,10 +1,10 @@
-//! Measures what each namespace stores, by the replicas of this broker.
+//! Measures what each namespace stores and passes through its queues, by the replicas of this broker.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use cmq_admin::quotas::{NamespaceUsage, QuotaList, Usage};
+use cmq_admin::quotas::{NamespaceTraffic, NamespaceUsage, QuotaList, Usage};
 use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::QueueId;
 use cmq_queues::quotas::Policy;
@@ -23,15 +23,6 @@ impl Topics<'_> {
     /// The broker cannot take the call now.
     pub async fn quota_usage(self) -> Result<QuotaList, ServiceError> {
         let policy = self.core.quota_policy();
-        let row = |(namespace, footprint): (String, Footprint)| {
-            let limits = policy.limits(&namespace);
-            NamespaceUsage {
-                namespace,
-                queues: Usage { used: footprint.queues, limit: limits.queues.map(u64::from) },
-                backlog_bytes: Usage { used: footprint.bytes, limit: limits.backlog_bytes },
-                sends_per_second: limits.sends_per_second.map(NonZeroU32::get),
-            }
-        };
         let is_visible = |namespace: &str| {
             self.caller
                 .directory
@@ -40,6 +31,23 @@ impl Topics<'_> {
         };
         let mut footprints = self.core.measure(&policy, is_visible).await?;
         footprints.retain(|namespace, _| is_visible(namespace));
+        let traffic = self.core.traffic_by_namespace(is_visible).await?;
+        let topics = self.core.index.topics();
+        let mut topic_counts: BTreeMap<&str, u64> = BTreeMap::new();
+        for namespace in topics.iter().filter_map(|topic| topic.namespace()) {
+            *topic_counts.entry(namespace).or_default() += 1;
+        }
+        let row = |(namespace, footprint): (String, Footprint)| {
+            let limits = policy.limits(&namespace);
+            NamespaceUsage {
+                queues: Usage { used: footprint.queues, limit: limits.queues.map(u64::from) },
+                backlog_bytes: Usage { used: footprint.bytes, limit: limits.backlog_bytes },
+                sends_per_second: limits.sends_per_second.map(NonZeroU32::get),
+                topics: Some(topic_counts.get(namespace.as_str()).copied().unwrap_or(0)),
+                traffic: Some(traffic.get(&namespace).copied().unwrap_or_default()),
+                namespace,
+            }
+        };
         Ok(QuotaList { namespaces: footprints.into_iter().map(row).collect() })
     }
 
@@ -72,6 +80,31 @@ impl TopicCore {
 
     pub(crate) fn quota_policy(&self) -> Arc<Policy> {
         self.queues.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
+    }
+
+    async fn traffic_by_namespace(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, NamespaceTraffic>, ServiceError> {
+        let mut queues = Vec::new();
+        for queue in self.cluster.directory.all() {
+            consume_budget().await;
+            if let Some(namespace) = queue.tenant().filter(|namespace| is_wanted(namespace)) {
+                queues.push((queue.id, namespace.to_owned()));
+            }
+        }
+        let mut sums: BTreeMap<String, NamespaceTraffic> = BTreeMap::new();
+        for page in queues.chunks(SURVEY_QUEUES) {
+            let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));
+            let query = self.cluster.replica.turnovers(&ids);
+            let turnovers = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
+            for ((_, namespace), (entered, consumed)) in page.iter().zip(turnovers) {
+                let sum = sums.entry(namespace.clone()).or_default();
+                sum.entered += entered;
+                sum.consumed += consumed;
+            }
+        }
+        Ok(sums)
     }
 
     pub(crate) async fn measure(

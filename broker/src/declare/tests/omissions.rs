@@ -19,6 +19,7 @@ const FULL: &[&str] = &[
     "Queue timed schedules: [{name: a, cron: '0 0 29 2 *', timeZone: Asia/Tokyo, body: b, startingDeadlineSeconds: 60, suspend: true}]",
     "Queue slow deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 300}",
     "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
+    "Queue bridge source: {url: 'http://127.0.0.1:1/0/old', region: eu-west-3, secretRef: {name: s}, caRef: {name: s, key: k}}",
     "Topic t topicName: events, filter: RoutingKey, deletionPolicy: Delete, whenBacklogFull: Refuse, publishers: [b], \
      subscribers: [b], maxMessageBytes: 2048, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
     "Topic f.fifo trace: true, fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}, \
@@ -33,7 +34,8 @@ const FULL: &[&str] = &[
 ];
 
 /// They mean something only in Kubernetes.
-const IGNORED: [&str; 4] = ["bindingCredentials", "bindingSecretName", "broker", "brokerRef"];
+const IGNORED: [&str; 6] =
+    ["bindingCredentials", "bindingSecretName", "broker", "brokerRef", "drainTo", "source/queueRef"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Verdict {
@@ -67,6 +69,8 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
         Verdict::Harmless,
         "receivesPerSecond retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds",
     ),
+    ("Queue", Verdict::Refused, "source/secretRef source/url"),
+    ("Queue", Verdict::Harmless, "source source/caRef source/region"),
     ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
     ("Topic", Verdict::NeedsConsent, "archive fifo/deduplicationScope whenBacklogFull"),
     ("Topic", Verdict::Revokes, "archive/sharesHistory grants grants/0/namespace publishers"),
@@ -86,7 +90,9 @@ fn optional(schema: &Value, path: &str) -> Vec<String> {
         return optional(items, &format!("{path}/0"));
     }
     let fields = schema["properties"].as_object().into_iter().flatten();
-    let pointers = fields.filter(|(name, _)| !IGNORED.contains(&name.as_str())).flat_map(|(name, field)| {
+    let is_ignored =
+        |name: &str| IGNORED.iter().any(|field| format!("{path}/{name}") == format!("/spec/{field}"));
+    let pointers = fields.filter(|(name, _)| !is_ignored(name)).flat_map(|(name, field)| {
         let is_required = schema["required"].as_array().is_some_and(|names| names.contains(&json!(name)));
         let path = format!("{path}/{name}");
         optional(field, &path).into_iter().chain((!is_required).then_some(path))
@@ -129,8 +135,9 @@ async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value], field: &str) 
 #[tokio::test]
 async fn no_omitted_field_removes_anything_without_consent() {
     let mut full = objects(FULL);
+    let secrets = json!({"k": "v", "AWS_ACCESS_KEY_ID": "made-up", "AWS_SECRET_ACCESS_KEY": "made-up"});
     full.push(
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": {"k": "v"}}),
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": secrets}),
     );
     let stage = Stage::new(&full).await;
     let service = &stage.service;

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod cold;
 pub mod fifo;
 pub mod instructions;
+pub mod moving;
 pub mod noisy;
 pub mod open;
 pub mod over_quota;

@@ -421,6 +421,7 @@ pub fn head(origin: Origin) -> Option<MessageHead> {
         sender: text("sender"),
         tags: text("tag").into_iter().collect(),
         trace: text("trace"),
+        first_sent_ms: None,
     })
 }
 

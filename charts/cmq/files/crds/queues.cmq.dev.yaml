@@ -616,7 +616,7 @@ spec:
                       clients:
                         description: >-
                           Other namespaces whose pods may reach the client port. Those of the Broker's
-                          own namespace always may.
+                          own namespace always may, and so may a Broker that drains a Queue of that namespace.
                         properties:
                           names:
                             description: Names of namespaces.
@@ -2647,6 +2647,24 @@ spec:
                 - Delete
                 - DeleteIfEmpty
                 type: string
+              drainTo:
+                description: "The Queue that may take all messages of this one, by naming it in `source.queueRef`. A FIFO queue then gives its other consumers no messages. Deleting this object acts as `DeleteIfEmpty`, whatever `deletionPolicy` says. Needs the operator. CMQ and SQS: no call sets it."
+                properties:
+                  name:
+                    description: "`metadata.name` of the Queue, not its `queueName`."
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  namespace:
+                    description: Namespace of the Queue, if it is another one.
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
               fifo:
                 description: "Makes this a FIFO queue, which keeps the order of messages within a message group. `{}` uses all defaults. The name of the queue must end in `.fifo`. Cannot be added or removed later. CMQ: no counterpart. SQS: `FifoQueue`."
                 properties:
@@ -2860,6 +2878,76 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              source:
+                description: "A queue whose messages the broker moves into this one: a hosted SQS queue, or a Queue that agrees by `drainTo`. A crash may repeat a message, but loses none. CMQ and SQS: no call sets it."
+                properties:
+                  caRef:
+                    description: "For `url`: a key of a Secret with the PEM certificates of a private CA. Default: public CAs are trusted."
+                    properties:
+                      key:
+                        description: Key of the Secret's data.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: "`metadata.name` of the Secret."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  queueRef:
+                    description: >-
+                      A Queue on any Broker, which names this one in `drainTo`. Needs the operator.
+                      Set either this or `url`.
+                    properties:
+                      name:
+                        description: "`metadata.name` of the Queue, not its `queueName`."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      namespace:
+                        description: Namespace of the Queue, if it is another one.
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  region:
+                    description: "For `url`: the region that calls are signed for. Default: the one in the host's name."
+                    maxLength: 64
+                    minLength: 1
+                    pattern: ^[a-z0-9-]+$
+                    type: string
+                  secretRef:
+                    description: "For `url`: a Secret with `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and for a temporary key `AWS_SESSION_TOKEN`."
+                    properties:
+                      name:
+                        description: "`metadata.name` of the Secret."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  url:
+                    description: >-
+                      The URL of an SQS queue. Its host is a Service of this namespace
+                      (`NAME.NAMESPACE.svc`), has a public address, or is in the Broker's `push.allowedNetworks`. Set
+                      either this or `queueRef`.
+                    maxLength: 2048
+                    pattern: ^https?://[^\s/?#@]+/[^\s?#]+$
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
               trace:
                 description: "While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it. CMQ and SQS: no call sets it."
                 type: boolean
@@ -2915,6 +3003,28 @@ spec:
               message: "broker.storage.deletionPolicy is Retain where deletionPolicy is Retain: else what is to stay would be deleted"
               reason: FieldValueInvalid
               rule: "!has(self.broker) || self.deletionPolicy != 'Retain' || self.broker.storage.deletionPolicy == 'Retain'"
+            - fieldPath: .source
+              message: source has exactly one of url and queueRef
+              reason: FieldValueInvalid
+              rule: "!has(self.source) || has(self.source.url) != has(self.source.queueRef)"
+            - fieldPath: .source.secretRef
+              message: >-
+                source.url needs source.secretRef, a Secret with AWS_ACCESS_KEY_ID and
+                AWS_SECRET_ACCESS_KEY
+              reason: FieldValueInvalid
+              rule: "!has(self.source) || !has(self.source.url) || has(self.source.secretRef)"
+            - fieldPath: .source
+              message: source has secretRef, region and caRef only with url
+              reason: FieldValueInvalid
+              rule: "!has(self.source) || has(self.source.url) || !(has(self.source.secretRef) || has(self.source.region) || has(self.source.caRef))"
+            - fieldPath: .source.url
+              message: the source of a FIFO queue is a FIFO queue, whose url ends in '.fifo'
+              reason: FieldValueInvalid
+              rule: "!has(self.fifo) || !has(self.source) || !has(self.source.url) || self.source.url.endsWith('.fifo')"
+            - fieldPath: .drainTo
+              message: "drainTo excludes source.queueRef: finish one move, and remove its source, before the next begins"
+              reason: FieldValueInvalid
+              rule: "!has(self.drainTo) || !has(self.source) || !has(self.source.queueRef)"
           status:
             default:
               observedGeneration: -1
@@ -3134,6 +3244,29 @@ spec:
                 description: Label selector of these pods. For the scale subresource.
                 maxLength: 1024
                 type: string
+              source:
+                description: >-
+                  What is left at `spec.source`. Up to a minute old, and left out until the
+                  broker has reached the source.
+                properties:
+                  delayed:
+                    description: Messages that move when they are due.
+                    format: int64
+                    type: integer
+                  inFlight:
+                    description: Messages that a consumer or the broker has received, and not yet deleted.
+                    format: int64
+                    type: integer
+                  lastMoveTime:
+                    description: When the broker last moved a message.
+                    format: date-time
+                    maxLength: 1024
+                    type: string
+                  ready:
+                    description: Messages that wait to be moved.
+                    format: int64
+                    type: integer
+                type: object
             type: object
         title: Queue
         type: object
@@ -3157,7 +3290,7 @@ spec:
           reason: FieldValueInvalid
           rule: "!has(self.spec.deadLetter) || self.spec.deadLetter.queueRef.name != self.metadata.name"
         - fieldPath: .spec
-          message: "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed"
+          message: "brokerRef cannot be added, changed or removed: to move, declare a new Queue with source.queueRef, and name it in drainTo of this one"
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.attributes) || (has(self.spec.brokerRef) == has(oldSelf.spec.brokerRef) && (!has(self.spec.brokerRef) || self.spec.brokerRef == oldSelf.spec.brokerRef))"
         - fieldPath: .spec

@@ -513,6 +513,18 @@ groups:
             will miss its tick at the deadline. `cmq schedules` says why.
           runbook_url: docs/runbooks.md#cmqschedulefailing
 
+      - alert: CmqSourceFailing
+        expr: max by (namespace, job, tenant, queue) (cmq_problems{kind="source_failing"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A queue cannot drain its source.
+          description: >-
+            For 5 minutes, messages for {{ with $labels.queue }}queue {{ . }}{{ else }}a queue without series{{ end }} ({{ $labels.job }})
+            have stayed at its source. `cmq status` says why.
+          runbook_url: docs/runbooks.md#cmqsourcefailing
+
       - alert: CmqMemberUnhealthy
         expr: max by (namespace, job) (cmq_problems{kind=~"member_unreachable|member_lagging|broker_behind"}) > 0
         for: 15m

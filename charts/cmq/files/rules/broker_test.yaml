@@ -1545,3 +1545,24 @@ tests:
         exp_samples:
           - {labels: '{}', value: 12}
       - {expr: ALERTS, eval_time: 42m, exp_samples: []}
+
+  - name: a source that fails at two brokers alerts once, and a short outage does not
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="source_failing", tenant="shop", queue="orders"}
+        values: 1x10 stale
+      - series: cmq_problems{job="cmq", instance="b", kind="source_failing", tenant="shop", queue="orders"}
+        values: 1x10 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="source_failing", tenant="shop", queue="brief"}
+        values: _x3 1x3 stale
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CmqSourceFailing, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CmqSourceFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: A queue cannot drain its source.
+              description: For 5 minutes, messages for queue orders (cmq) have stayed at its source. `cmq status` says why.
+              runbook_url: docs/runbooks.md#cmqsourcefailing
+      - {eval_time: 12m, alertname: CmqSourceFailing, exp_alerts: []}

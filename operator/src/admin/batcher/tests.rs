@@ -162,7 +162,14 @@ fn pods(broker: &str, replicas: i32) -> Vec<PodAddress> {
 }
 
 fn queue(name: &str) -> DeclaredQueue {
-    DeclaredQueue { namespace: "shop".into(), name: name.into(), adopt: false, spec: QueueSpec::default() }
+    DeclaredQueue {
+        namespace: "shop".into(),
+        name: name.into(),
+        adopt: false,
+        spec: QueueSpec::default(),
+        source: None,
+        drain_secret: None,
+    }
 }
 
 async fn declared(

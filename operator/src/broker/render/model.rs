@@ -1,5 +1,7 @@
 //! A Broker as `render` sees it: checked, with what the cluster adds.
 
+use std::collections::BTreeSet;
+
 use cmq_admin::byte_size;
 use cmq_crds::broker::backup::Restore;
 use cmq_crds::broker::pods::Quantity;
@@ -51,6 +53,8 @@ pub(crate) struct Model<'a> {
     pub volume_cap: Option<u64>,
     /// The DNS domain of the cluster, if the operator has detected another one than `cluster.local`.
     pub cluster_domain: Option<&'a str>,
+    /// The Brokers that drain a Queue of its own namespace.
+    pub pullers: BTreeSet<Key>,
 }
 
 impl<'a> Model<'a> {
@@ -75,6 +79,7 @@ impl<'a> Model<'a> {
             has_open_revision: false,
             volume_cap: None,
             cluster_domain: None,
+            pullers: BTreeSet::new(),
         }
     }
 

@@ -39,8 +39,8 @@ pub(crate) fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
     }
 }
 
-/// Closes the pods' ports to all except clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
-/// keeps out. Outgoing connections, such as those to the issuer of `spec.people`, are not restricted.
+/// Closes the pods' ports to all except clients, Brokers that drain a queue, each other, the operator, backups and monitoring. Probes come
+/// from the node, which no policy keeps out. Outgoing connections, such as those to the issuer of `spec.people`, are not restricted.
 pub(crate) fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let wanted = model.spec.network_policy.as_ref()?;
     let pods_here = |labels: Option<BTreeMap<String, String>>| NetworkPolicyPeer {
@@ -70,6 +70,16 @@ pub(crate) fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     // The port of people takes only their ID tokens, and an Ingress controller may run anywhere, also on the network of a node.
     let from_all = |(name, _)| NetworkPolicyIngressRule { from: None, ..rule(name, Vec::new()) };
     ingress.extend(people::port(model.spec).map(from_all));
+    let elsewhere = model.pullers.iter().filter(|puller| *puller.namespace != *model.namespace);
+    let pullers = Vec::from_iter(elsewhere.map(|puller| NetworkPolicyPeer {
+        namespace_selector: Some(named(&[puller.namespace.to_string()])),
+        pod_selector: Some(labels::label_selector(&puller.name)),
+        ..NetworkPolicyPeer::default()
+    }));
+    // A rule without peers would admit everybody.
+    if !pullers.is_empty() {
+        ingress.push(rule(CLIENT_PORT_NAME, pullers));
+    }
     Some(NetworkPolicy {
         metadata: common_meta(model),
         spec: Some(NetworkPolicySpec {

@@ -9,6 +9,7 @@ fn facts() -> Facts {
         broker: Key::new("shop", "main"),
         forced: false,
         policy: DeletionPolicy::DeleteIfEmpty,
+        drain_to: None,
         own_broker: false,
         state: BrokerState::There,
         engine_waits: None,
@@ -130,6 +131,16 @@ fn adopted_volumes_are_not_taken_for_empty() {
     assert_eq!(told(&own), "blocked NotEmpty");
     assert_eq!(told(&Facts { volumes_stay: true, ..own.clone() }), "done Withdrawn");
     assert_eq!(told(&Facts { policy: DeletionPolicy::Delete, ..own }), "done Withdrawn");
+}
+
+#[test]
+fn a_queue_that_is_drained_keeps_its_broker_although_the_volumes_would_stay() {
+    let drained =
+        Facts { drain_to: Some(Key::new("bank", "orders")), own_broker: true, waited: PATIENCE, ..facts() };
+    assert_eq!(told(&unanswered(&drained, &unreachable())), "blocked BrokerUnreachable");
+    let stopped = Facts { state: BrokerState::Stopped, ..drained };
+    assert_eq!(planned(&stopped), "blocked BrokerStopped");
+    assert_eq!(planned(&Facts { namespace_goes: true, ..stopped }), "done BrokerGone");
 }
 
 #[test]

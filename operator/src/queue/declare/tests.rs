@@ -36,6 +36,26 @@ fn what_changes_under_a_queue_that_was_in_sync_is_drift() {
 }
 
 #[test]
+fn a_new_key_of_a_move_is_no_drift() {
+    let old = in_sync(queue("orders", 0, json!({ "drainTo": { "name": "next" } })));
+    assert_eq!(news(&old, Change::Updated), None);
+}
+
+#[test]
+fn a_move_waits_for_engine_version_6() {
+    let mut main = broker("main");
+    for spec in
+        [json!({ "drainTo": { "name": "next" } }), json!({ "source": { "queueRef": { "name": "old" } } })]
+    {
+        let orders = queue("orders", 0, spec);
+        for (version, expected) in [(5, Err(Reason::EngineWaits)), (6, Ok(()))] {
+            main.status.as_mut().unwrap().engine_version = Some(version);
+            assert_eq!(gate(&orders, &Home::of(&orders), &main).map_err(|verdict| verdict.reason), expected);
+        }
+    }
+}
+
+#[test]
 fn a_queue_without_its_dead_letter_queue_waits() {
     let orders = queue("orders", 0, dead_letters("dead"));
     assert!(request(&orders, true).spec.definition.dead_letter.is_some());

@@ -22,6 +22,7 @@ fn found<'a>(verdict: &'a Verdict, broker: &'a Broker) -> Found<'a> {
         binding,
         coarse: None,
         pending_consent: None,
+        links: Links::default(),
     }
 }
 
@@ -147,7 +148,7 @@ fn a_broker_that_stays_down_is_left_to_the_watch() {
 fn own_pods_and_tls_show() {
     let (orders, mut own) = (queue("orders", 0, json!({ "broker": {} })), broker("orders"));
     own.spec.tls.client = Some(Default::default());
-    let coarse = Coarse { backlog: 1_200, oldest: Some("3h".into()), late_work_seconds: None };
+    let coarse = Coarse { backlog: 1_200, oldest: Some("3h".into()), ..Coarse::default() };
     let settled = Verdict::settled();
     let shown = status(&orders, &Found { coarse: Some(coarse), ..found(&settled, &own) }, at(10));
     assert_eq!((shown.replicas, shown.ready_replicas), (Some(1), Some(1)));
@@ -172,7 +173,7 @@ fn consumers_that_are_late_are_told() {
     let (mut orders, main) = (queue("orders", 0, json!({ "visibilityTimeoutSeconds": 30 })), broker("main"));
     let settled = Verdict::settled();
     let mut look = |coarse: Option<Option<u32>>| {
-        let coarse = coarse.map(|late_work_seconds| Coarse { backlog: 0, oldest: None, late_work_seconds });
+        let coarse = coarse.map(|late_work_seconds| Coarse { late_work_seconds, ..Coarse::default() });
         let shown = status(&orders, &Found { coarse, ..found(&settled, &main) }, at(10));
         orders.status = Some(shown.clone());
         assert!(conditions(&shown).starts_with("Ready=True/Declared"), "{}", conditions(&shown));

@@ -93,7 +93,14 @@ async fn both_limit_the_sources_of_a_dead_letter_queue() {
 fn queue(name: &str, mut spec: Value) -> DeclaredQueue {
     spec["brokerRef"] = json!({ "name": "main" });
     let spec = serde_json::from_value(spec).unwrap();
-    DeclaredQueue { namespace: "shop".into(), name: name.into(), adopt: false, spec }
+    DeclaredQueue {
+        namespace: "shop".into(),
+        name: name.into(),
+        adopt: false,
+        spec,
+        source: None,
+        drain_secret: None,
+    }
 }
 
 fn dead_letter(target: &str) -> Value {

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use cmq_admin::moving::{DRAIN_KEY_PREFIX, Source};
 use cmq_admin::names::Naming;
 use cmq_admin::problems::{ListedProblem, ProblemKind, ProblemList, Subject};
 use cmq_admin::{
     DeclareAnswer, DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind,
-    QueueSummary, Realm, Withdrawal,
+    QueueSummary, Realm, SourceCounts, SourceState, SourceStatus, Withdrawal,
 };
 use cmq_api::admin::testing::declare_in_memory;
-use cmq_cluster::view;
+use cmq_cluster::{moving, view};
 use cmq_declarations::declare::in_memory::InMemory;
 use cmq_declarations::grants;
 use cmq_declarations::handover::queue_command;
@@ -40,6 +41,17 @@ impl Queue {
             .as_ref()
             .is_some_and(|owner| (&*owner.object.namespace, &*owner.object.name) == (namespace, name))
     }
+}
+
+/// The labels of a queue without what differs from run to run: UIDs and drain keys.
+fn without_chance(entry: &QueueEntry) -> Labels {
+    let labels = &entry.labels;
+    let key =
+        labels.source_key().map(|key| if key.contains(DRAIN_KEY_PREFIX) { DRAIN_KEY_PREFIX } else { key });
+    labels
+        .with_declarer(labels.declarer().map(|it| Declarer::new("", &it.name)).as_ref())
+        .with_source(labels.source(), key)
+        .with_drain_key(moving::drain_target(entry))
 }
 
 impl Queues {
@@ -112,10 +124,7 @@ impl Queues {
             attributes: QueueAttributes { dead_letter: None, ..entry.attributes.clone() },
             dead_letter: entry.attributes.dead_letter.map(|policy| names[&policy.queue].to_string()),
             dead_letter_rule: entry.attributes.dead_letter.map(|policy| policy.rule),
-            // A UID differs from run to run.
-            labels: entry
-                .labels
-                .with_declarer(entry.labels.declarer().map(|it| Declarer::new("", &it.name)).as_ref()),
+            labels: without_chance(entry),
             messages: self.0.count(entry),
         };
         self.0.catalogue.queues().map(|entry| (entry.name.to_string(), view(entry))).collect()
@@ -133,6 +142,32 @@ impl Queues {
             counts: MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
             ..QueueDetails::default()
         })
+    }
+
+    /// What pullers find at the sources, by the names of their queues.
+    pub(super) fn sources(&self, everywhere: &[&Self]) -> BTreeMap<String, SourceStatus> {
+        let with_source = self.0.catalogue.queues().filter(|queue| queue.labels.has_source());
+        with_source
+            .filter_map(|queue| Some((queue.name.to_string(), Self::pull(queue, everywhere)?)))
+            .collect()
+    }
+
+    /// A puller reaches only a queue that has its key, and moves nothing.
+    fn pull(queue: &QueueEntry, everywhere: &[&Self]) -> Option<SourceStatus> {
+        let source = moving::source(queue)?;
+        let ready = everywhere.iter().find_map(|queues| queues.offered_to(&source));
+        let state = match ready {
+            None => SourceState::Failing,
+            Some(0) => SourceState::Drained,
+            Some(_) => SourceState::Moving,
+        };
+        let counts = ready.map(|ready| SourceCounts { ready, ..SourceCounts::default() });
+        Some(SourceStatus { url: source.url, state, counts, ..SourceStatus::default() })
+    }
+
+    fn offered_to(&self, source: &Source) -> Option<u64> {
+        let (queue, key) = (self.0.find(source.url.rsplit('/').next()?)?, source.key.as_ref()?);
+        queue.labels.drain_key()?.starts_with(&key.id).then(|| self.0.count(queue))
     }
 
     /// `GET /api/v1/problems`, as far as the operator reads it.

@@ -40,6 +40,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     example!("keda.yaml"),
     example!("lambda.yaml" on "keda.yaml"),
     example!("team.yaml" on "production.yaml"),
+    example!("move.yaml" on "production.yaml"),
     example!("production.yaml", "team.yaml"),
     example!("kustomize/base/messaging.yaml"),
 ];

@@ -4,6 +4,7 @@ mod archives;
 mod forwards;
 mod people;
 mod places;
+mod usage;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -39,6 +40,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
     listPlaces listPlaceMessages countMessages deleteMessages eraseMessages moveMessages makeMessagesReady \
     listTrash undo eraseTrashEntry emptyTrash countReplay startReplay stopReplay \
+    listQueueUsers listTopicUsers \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.

@@ -91,7 +91,7 @@ impl Message {
             deduplication_id,
             sender: sender.map(Into::into),
             trace,
-            tags: Vec::new(),
+            ..MessageHead::default()
         };
         Outgoing { head: (head != MessageHead::default()).then(|| Box::new(head)), ..Outgoing::text(body) }
     }

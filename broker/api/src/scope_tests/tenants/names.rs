@@ -226,3 +226,36 @@ async fn manifests_adopt_a_subscription_to_the_short_name() {
     site.apply(&all).await;
     assert_eq!(site.service.topics().subscriptions(Some("prod__events")).await.unwrap().len(), 1);
 }
+
+#[tokio::test]
+async fn only_a_caller_with_a_grant_is_told_the_qualified_name() {
+    for is_older_than_the_switch in [false, true] {
+        let site = Site::start().await;
+        let declare = async |spec: Value| {
+            site.queue("staging", "jobs", spec.clone()).await;
+            site.topic("staging", "events", spec).await;
+        };
+        if is_older_than_the_switch {
+            declare(json!({})).await;
+        }
+        site.service.queues().set_naming(Naming::PerNamespace);
+        let errors = async |key: &str| {
+            [
+                site.send(key, "jobs", "m").await,
+                site.teams.sqs(key, "GetQueueUrl", json!({"QueueName": "jobs"})).await,
+                site.teams.cmq(key, "SendMessage", "queueName=jobs&msgBody=m").await,
+                site.sns(key, "Publish", "events", "Message=m").await,
+                site.teams.cmq(key, "PublishMessage", "topicName=events&msgBody=m").await,
+            ]
+            .map(Result::unwrap_err)
+        };
+        declare(json!({"grants": [grant("prod", "send")]})).await;
+        for (error, name) in errors("prod").await.iter().zip(["jobs", "jobs", "jobs", "events", "events"]) {
+            assert!(error.contains("not exist") && error.contains(&format!("staging__{name}?")), "{error}");
+        }
+        for key in ["tofu", "prodkey"] {
+            assert!(errors(key).await.iter().all(|error| !error.contains("staging")), "{key}");
+        }
+        assert!(!site.send("prod", "obs", "m").await.unwrap_err().contains("staging"));
+    }
+}

@@ -127,6 +127,7 @@ async fn a_declared_queue_takes_the_values_that_it_has() {
         name: "q".into(),
         owner: Realm::Cluster.object("shop", "q"),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::dropped;
 use super::names::{Identity, Names};
-use super::source::{self, Topic};
+use super::source::{self, Queue, Topic};
 use crate::aws::Attributes;
 use crate::aws::sns::Subscription;
 
@@ -49,7 +49,11 @@ pub(super) struct Manifests {
     /// The dead-letter queue of each queue so far. It has no cycle.
     dead_letter_queues: HashMap<String, String>,
     names: Names,
+    /// Whether a map divides the account. It turns policies into grants, and retains queues.
+    is_mapped: bool,
     objects: Vec<Value>,
+    /// Where each object is in `objects`.
+    positions: HashMap<Identity, usize>,
     warnings: Vec<String>,
 }
 
@@ -63,53 +67,76 @@ impl Manifests {
         Self { namespace, broker_ref, names, ..Self::default() }
     }
 
+    /// For one of the namespaces of a map.
+    pub(super) fn of_team(namespace: &str, broker: &str) -> Self {
+        Self { is_mapped: true, ..Self::new(Some(namespace.into()), broker, Names::default()) }
+    }
+
     /// Takes all queues at once, because they refer to each other.
-    pub(super) fn add_queues(&mut self, mut queues: Vec<(String, Attributes)>) -> Result<()> {
+    pub(super) fn add_queues<'q>(&mut self, queues: impl Iterator<Item = &'q (String, Queue)>) -> Result<()> {
+        let mut queues = Vec::from_iter(queues.map(|(name, queue)| (name.as_str(), &queue.attributes)));
         queues.retain(|(name, _)| self.accepts_name("queue", name, bounds::WIRE_NAME_LENGTH_MAX));
-        for (name, attributes) in &queues {
-            self.queues.extend(attributes.get("QueueArn").map(|arn| (arn.to_owned(), name.clone())));
+        for &(name, attributes) in &queues {
+            self.queues.extend(attributes.get("QueueArn").map(|arn| (arn.to_owned(), name.to_owned())));
         }
-        for (name, attributes) in &queues {
+        for (name, attributes) in queues {
             self.add_queue(name, attributes).with_context(|| format!("queue {name}"))?;
         }
         Ok(())
     }
 
-    /// Adds a topic with its subscriptions. The queues must have been added.
-    pub(super) fn add_topic(&mut self, name: &str, topic: &Topic) -> Result<()> {
+    /// Adds a topic without its subscriptions. False: it is skipped, with a warning.
+    pub(super) fn add_topic(&mut self, name: &str, attributes: &Attributes) -> Result<bool> {
         if !self.accepts_name("topic", name, bounds::TOPIC_NAME_LENGTH_MAX) {
-            return Ok(());
+            return Ok(false);
         }
         let (identity, label) = (Identity::Topic(name.into()), format!("topic {name}"));
         let mut spec = json!({
             "brokerRef": self.broker_ref,
             "topicName": (name != self.names.of(&identity)).then_some(name),
-            "fifo": fifo(name, &topic.attributes, "FifoThroughputScope"),
-            "whenBacklogFull": topic.attributes.get("WhenBacklogFull"),
+            "fifo": fifo(name, attributes, "FifoThroughputScope"),
+            "whenBacklogFull": attributes.get("WhenBacklogFull"),
         });
-        self.set_numbers(&label, &mut spec, &topic.attributes, &[MESSAGE_SIZE])?;
-        if let Some(days) = number(&topic.attributes.json("ArchivePolicy")?, "MessageRetentionPeriod")? {
+        self.set_numbers(&label, &mut spec, attributes, &[MESSAGE_SIZE])?;
+        if let Some(days) = number(&attributes.json("ArchivePolicy")?, "MessageRetentionPeriod")? {
             let seconds = days.saturating_mul(86_400);
             spec["archive"]["retentionSeconds"] =
                 self.clamp(&label, "archive.retentionSeconds", seconds, &ARCHIVE_RETENTION_SECONDS);
         }
-        self.warn_of_dropped(&label, &topic.attributes);
+        self.warn_of_dropped(&label, attributes);
         self.push(&identity, spec);
-        for same_endpoint in topic.subscriptions.chunk_by(|(one, _), (next, _)| one.endpoint == next.endpoint)
-        {
-            for (subscription, attributes) in same_endpoint {
-                let label = source::label(name, subscription);
-                match self.subscription(&label, name, subscription, attributes) {
-                    Ok((target, spec)) => {
-                        let arn =
-                            if same_endpoint.len() > 1 { subscription.arn.clone() } else { String::new() };
-                        self.push(&Identity::Subscription { topic: name.into(), target, arn }, spec);
-                    }
-                    Err(reason) => self.warnings.push(format!("{label} is skipped: {reason:#}")),
-                }
-            }
+        Ok(true)
+    }
+
+    /// Adds a subscription of the topic `name`, which is in the namespace `foreign` or else in this one. The queues must have been added.
+    ///
+    /// An error says why it cannot be imported.
+    pub(super) fn add_subscription(
+        &mut self,
+        name: &str,
+        foreign: Option<&str>,
+        topic: &Topic,
+        subscription: &Subscription,
+        attributes: &Attributes,
+    ) -> Result<()> {
+        let label = source::label(name, subscription);
+        let (target, mut spec) = self.subscription(&label, name, subscription, attributes)?;
+        if let Some(namespace) = foreign {
+            spec["topicRef"]["namespace"] = json!(namespace);
         }
+        let alike = topic.subscriptions.iter().filter(|(other, _)| other.endpoint == subscription.endpoint);
+        let arn = if alike.count() > 1 { subscription.arn.clone() } else { String::new() };
+        self.push(&Identity::Subscription { topic: name.into(), target, arn }, spec);
         Ok(())
+    }
+
+    /// Nothing for one that was skipped.
+    pub(super) fn object(&mut self, identity: &Identity) -> Option<&mut Value> {
+        self.objects.get_mut(*self.positions.get(identity)?)
+    }
+
+    pub(super) fn warn(&mut self, warning: String) {
+        self.warnings.push(warning);
     }
 
     /// The objects, and the warnings.
@@ -123,6 +150,7 @@ impl Manifests {
             "brokerRef": self.broker_ref,
             "queueName": (name != self.names.of(&identity)).then_some(name),
             "fifo": fifo(name, attributes, "DeduplicationScope"),
+            "deletionPolicy": self.is_mapped.then_some("Retain"),
         });
         self.set_numbers(&label, &mut spec, attributes, &QUEUE_NUMBERS)?;
         if let Some((delay, retention)) = spec["delaySeconds"].as_u64().zip(spec["retentionSeconds"].as_u64())
@@ -250,6 +278,9 @@ impl Manifests {
 
     fn warn_of_dropped(&mut self, label: &str, attributes: &Attributes) {
         for (attribute, remedy) in dropped::attributes(attributes) {
+            if self.is_mapped && attribute == "Policy" {
+                continue;
+            }
             let is_common = attribute == dropped::MANAGED_ENCRYPTION;
             let warning = format!(
                 "{}: {attribute} is not imported; {remedy}",
@@ -263,6 +294,7 @@ impl Manifests {
 
     fn push(&mut self, identity: &Identity, spec: Value) {
         let name = self.names.of(identity);
+        self.positions.insert(identity.clone(), self.objects.len());
         self.objects.push(json!({
             "apiVersion": format!("{GROUP}/{VERSION}"),
             "kind": identity.kind(),

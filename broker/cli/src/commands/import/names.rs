@@ -100,7 +100,3 @@ impl Names {
         self.kept.get(identity).cloned().or_else(plain).unwrap_or_else(|| identity.hashed_name())
     }
 }
-
-pub(super) fn is_hashed(name: &str) -> bool {
-    name.contains("--")
-}

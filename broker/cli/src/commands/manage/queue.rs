@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::refuse_declared;
 use crate::client::{Client, Path};
 use crate::commands::Outcome;
+use crate::commands::users::confirm_deletion;
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::{age, count};
@@ -175,11 +176,12 @@ async fn delete(
     }
     let MessageCounts { ready, in_flight, delayed, .. } = present.counts;
     let (messages, broker) = (ready + in_flight + delayed, client.broker().await?.name);
-    terminal.confirm(format!(
+    let consequence = format!(
         "This deletes the queue {queue} on {broker}, with {} ({in_flight} in flight). {}",
         count(messages, "message"),
         trash::undo_notice(client, messages, erases).await?
-    ))?;
+    );
+    confirm_deletion(client, ["queues", queue], consequence, terminal).await?;
     // Without `force`, the broker keeps messages that came while the question said that there are none.
     let path = Path::new(["queues", queue]).with("force", messages > 0);
     let deleted: Deleted = client.call(Method::DELETE, &path).await?;

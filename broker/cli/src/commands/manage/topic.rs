@@ -11,6 +11,7 @@ use super::refuse_declared;
 use crate::client::{Client, Path};
 use crate::commands::Outcome;
 use crate::commands::topics::archive_line;
+use crate::commands::users::confirm_deletion;
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::count;
@@ -148,13 +149,14 @@ async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Term
         0 => String::new(),
         _ => format!(" No undo brings back its {}.", count(archived, "archived message")),
     };
-    terminal.confirm(format!(
+    let consequence = format!(
         "This deletes the topic {name} on {}, with {} and {}. Subscribed queues still get what waits for them. {}{archive_notice}",
         client.broker().await?.name,
         count(all.len() as u64, "subscription"),
         count(messages, "undelivered message"),
         trash::undo_notice(&client, messages, erases).await?,
-    ))?;
+    );
+    confirm_deletion(&client, ["topics", name.as_str()], consequence, terminal).await?;
     // The broker keeps messages that were archived while the question named none.
     let consent = present.archive.map(|_| if archived > 0 { "delete" } else { "delete_if_empty" });
     let path = Path::new(["topics", &name]).with("force", !all.is_empty()).with_optional("archive", consent);

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::batch::Outcomes;
 use super::workers::Direction;
 use crate::aws::Attributes;
-use crate::aws::sqs::{Message, Sqs};
+use crate::aws::sqs::{Counts, Message, Sqs};
 use crate::destination::Destination;
 use crate::retry::{Failure, Retry};
 
@@ -35,7 +35,7 @@ impl Direction for Inbound<'_> {
     }
 
     fn group(message: &Message) -> Option<&str> {
-        message.attributes.get("MessageGroupId")
+        message.group()
     }
 
     fn source_retry(&self) -> &Retry {
@@ -84,7 +84,5 @@ impl Direction for Inbound<'_> {
 
 /// Messages of an SQS queue in all states.
 pub(super) fn backlog(attributes: &Attributes) -> Result<u64> {
-    let in_state =
-        |state| Ok(attributes.number(&format!("ApproximateNumberOfMessages{state}"))?.unwrap_or(0));
-    ["", "NotVisible", "Delayed"].into_iter().map(in_state).sum()
+    Ok(Counts::of(attributes)?.total())
 }

@@ -7,6 +7,7 @@ use cmq_admin::triage::BlockedGroups;
 use cmq_admin::{DeadLetterPolicy, QueueDetails, QueueKind};
 use indicatif::{HumanBytes, HumanCount};
 
+use super::moving;
 use crate::client::{Client, Path};
 use crate::commands::blocked;
 use crate::terminal::format::{age, count, duration, labels, time};
@@ -58,6 +59,7 @@ pub(super) async fn lines(client: &Client, queue: &QueueDetails) -> Vec<String> 
         ("ARN", Some(queue.arn.clone())),
     ];
     rows.into_iter()
+        .chain(moving::rows(queue))
         .chain(problems.iter().map(|problem| ("Problem", Some(problem.summary.clone()))))
         .filter_map(|(label, text)| Some(format!("{:17}{}", format!("{label}:"), text?)))
         .collect()

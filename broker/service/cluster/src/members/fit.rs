@@ -166,7 +166,7 @@ mod tests {
         for (used, queues, own, fits) in
             [(10, 1, 16, true), (20, 1, 16, false), (10, 1_000_000, 16, false), (100, 1_000_000, 64, true)]
         {
-            let queues = QueueMemory { queues, shards: 1, limit_bytes: limit_bytes(64 * MIB) };
+            let queues = QueueMemory { queues, shards: 1, user_bytes: 0, limit_bytes: limit_bytes(64 * MIB) };
             let memory = Memory { used_bytes: used * MIB, budget_bytes: 64 * MIB, queues };
             assert_eq!(memory.check(4, own * MIB).is_ok(), fits, "{own} MiB for {memory:?}");
         }

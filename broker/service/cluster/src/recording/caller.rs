@@ -12,6 +12,7 @@ const NAME_BYTES_MAX: usize = 63 + 1 + 253;
 /// Bytes that are kept of each text of a [`Program`].
 const PROGRAM_BYTES_MAX: usize = 128;
 const IPV6_BYTES: usize = 16;
+const ANONYMOUS: &str = "anonymous";
 
 /// What a program says about itself. Nothing verifies it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,6 +65,11 @@ impl CallerName {
         &self.0
     }
 
+    /// Its identity, the id of its key, or `anonymous`.
+    pub(crate) fn identity(&self) -> &str {
+        Reader::new(&self.0, "a caller").text_option().ok().flatten().unwrap_or(ANONYMOUS)
+    }
+
     /// Its bytes without the program, which would double the memory of a trace.
     pub(crate) fn traced_bytes(&self) -> &[u8] {
         &self.0[..self.0.len() - self.program_bytes().len()]
@@ -90,7 +96,7 @@ fn write_texts(out: &mut Writer, texts: [Option<&str>; 2], bytes_max: usize) {
 /// None: the bytes are empty, as those of a record without a caller.
 pub fn shown(bytes: &[u8]) -> Option<admin::Caller> {
     let (mut from, mut caller) = (Reader::new(bytes, "a caller"), admin::Caller::default());
-    caller.name = from.text_option().ok()?.unwrap_or("anonymous").into();
+    caller.name = from.text_option().ok()?.unwrap_or(ANONYMOUS).into();
     caller.pod = from.text_option().ok()?.map(Into::into);
     let address = match from.rest().len() {
         4 => from.array::<4>().map(IpAddr::from),

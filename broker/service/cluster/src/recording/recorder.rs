@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 use super::consumers::Consumers;
 use super::record::{Chunk, Kind, Record};
 use super::store::{Cause, Store};
+use super::uses::Uses;
 
 /// Bytes of records that wait for the other brokers, and for the log.
 const SPOOL_BYTES_MAX: usize = 2 << 20;
@@ -33,6 +34,7 @@ pub struct Recorder {
     pending: Mutex<Pending>,
     store: Mutex<Store>,
     consumers: Consumers,
+    uses: Uses,
     for_peers: Mutex<Spool>,
     for_log: Mutex<Option<Spool>>,
     heard: OnceLock<mpsc::Sender<(NodeId, Bytes)>>,
@@ -85,6 +87,7 @@ impl Recorder {
             pending: Mutex::default(),
             store: Mutex::new(Store::new()),
             consumers: Consumers::default(),
+            uses: Uses::default(),
             for_peers: Mutex::default(),
             for_log: Mutex::default(),
             heard: OnceLock::new(),
@@ -113,6 +116,11 @@ impl Recorder {
     /// Who calls each queue, traced or not.
     pub fn consumers(&self) -> &Consumers {
         &self.consumers
+    }
+
+    /// Who has sent and received at this broker, on their way to the catalogue.
+    pub fn uses(&self) -> &Uses {
+        &self.uses
     }
 
     pub(crate) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {

@@ -97,6 +97,15 @@ impl Replica {
         self.read_each(queues, read).await
     }
 
+    /// How many messages have entered each since it was created, and how many its consumers have deleted.
+    pub async fn turnovers(&self, queues: &[QueueId]) -> Queried<Vec<(u64, u64)>> {
+        let read = |driver: &Driver<Token>, queue| {
+            let ledgers = driver.shard_machines().filter_map(|shard| shard.ledger(queue));
+            ledgers.fold((0, 0), |(entered, deleted), it| (entered + it.entered, deleted + it.deleted))
+        };
+        self.read_each(queues, read).await
+    }
+
     /// Whether each is closed and empty for good, and its counts.
     pub async fn drained(&self, queues: &[QueueId]) -> Queried<Vec<(bool, Counts)>> {
         self.read_each(queues, |driver, queue| (driver.is_drained(queue), driver.counts(queue))).await

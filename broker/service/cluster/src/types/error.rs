@@ -161,6 +161,12 @@ pub enum ServiceError {
     /// The queue is called more often than it may be (`--queue-rate`).
     #[error("too many calls of this queue")]
     QueueRate,
+    /// A send to this FIFO queue could overtake a message that is still at its source.
+    #[error(
+        "FIFO queue {0} takes no sends until its source is known to be empty, so that none overtakes a message there; retry later. \
+         `cmq queues` shows the source. To send at once, remove the source from the Queue"
+    )]
+    SourceNotDrained(String),
     /// The namespace of the queue or topic has reached a quota (`--quotas`).
     #[error(transparent)]
     Quota(#[from] QuotaExceeded),
@@ -253,7 +259,10 @@ impl ServiceError {
             | Self::HeapFull
             | Self::TooManyInFlightOrDelayed
             | Self::Quota(QuotaExceeded::Queues(..) | QuotaExceeded::Backlog(..)) => Class::OverLimit,
-            Self::QueueRate | Self::ManageRate | Self::Quota(QuotaExceeded::Rate(..)) => Class::Throttled,
+            Self::QueueRate
+            | Self::SourceNotDrained(_)
+            | Self::ManageRate
+            | Self::Quota(QuotaExceeded::Rate(..)) => Class::Throttled,
             Self::BacklogFull(_) | Self::MemoryFull | Self::Busy(_) | Self::DiskFull | Self::Stopping => {
                 Class::Unavailable
             }

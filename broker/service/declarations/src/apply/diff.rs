@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::FieldChange;
+use cmq_admin::moving::Source;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -25,6 +26,15 @@ pub(super) fn changes<T: Serialize>(old: &T, new: &T) -> Vec<FieldChange> {
     fields.into_iter().filter_map(change).collect()
 }
 
+/// As [`changes`], with the key as one field.
+pub(super) fn source_changes(old: Option<&Source>, new: Option<&Source>) -> Vec<FieldChange> {
+    let fields = |source: &Source| {
+        let key = source.key.as_ref().map(|key| json!(key).to_string());
+        json!({"source": {"url": source.url, "region": source.region, "ca": source.ca, "key": key}})
+    };
+    changes(&old.map(fields), &new.map(fields))
+}
+
 fn flatten(path: String, value: Value, leaves: &mut BTreeMap<String, Value>) {
     match value {
         Value::Null => {}
@@ -42,6 +52,7 @@ fn show(field: &str, value: Option<&Value>) -> String {
     match (value, field.strip_prefix("target.http.")) {
         (None, _) => "none".into(),
         _ if field.starts_with("schedules.") && field.ends_with(".body") => "(hidden)".into(),
+        _ if matches!(field, "source.ca" | "source.key") => "(hidden)".into(),
         (Some(Value::String(text)), None) => text.clone(),
         (Some(Value::String(url)), Some("url")) => {
             url.split_once('?').map_or_else(|| url.clone(), |(path, _)| format!("{path}?(hidden)"))

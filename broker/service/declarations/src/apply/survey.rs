@@ -70,7 +70,8 @@ impl Declarations<'_> {
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
         let mut too_new = HashMap::new();
         for queue in &wanted.queues {
-            match self.core.cluster.check_engine_knows(&queue.definition.settings).await {
+            match self.core.cluster.check_engine_knows(&queue.definition.settings, &queue.link_labels()).await
+            {
                 Err(error @ ServiceError::EngineWaits(_)) => _ = too_new.insert(queue.name.clone(), error),
                 checked => checked?,
             }

@@ -10,12 +10,17 @@ impl QueueDeclaration {
     /// Its new schedules start at `start_ms`, or else at the stamp of the command.
     pub(crate) fn labels(&self, start_ms: Option<u64>) -> Labels {
         let schedules = schedules::encode(&self.definition.schedules);
-        Labels::default()
+        self.link_labels()
             .with_grants(self.grants_label().as_deref())
             .with_trace(self.definition.trace)
             .with_declarer(self.declarer.as_ref())
             .with_schedules(schedules.as_deref())
             .declared_at(schedules.and(start_ms))
+    }
+
+    /// Its source and its drain key.
+    pub(crate) fn link_labels(&self) -> Labels {
+        self.links.labels(self.definition.drain_to.as_ref().map(|link| link.within(&self.owner.namespace)))
     }
 
     pub(crate) fn grants_label(&self) -> Option<String> {
@@ -27,6 +32,7 @@ impl QueueDeclaration {
         stored.grants() == self.grants_label().as_deref()
             && stored.is_traced() == self.definition.trace
             && stored.schedules() == schedules::encode(&self.definition.schedules).as_deref()
+            && Labels::default().with_links_of(stored) == self.link_labels()
     }
 
     pub(super) fn changes_declarer(&self, stored: &Labels) -> bool {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use cmq_base::chains;
 use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes, QueueId};
-use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
+use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 
 use super::{Change, Leaving, Problem, QueueDeclaration, Takeover};
 use step::Bound;
@@ -214,7 +214,8 @@ fn leaving_queues<'a>(
         Leaving::Named(withdrawals) => {
             let queue = |withdrawal: &super::Withdrawal| {
                 let (entry, owner, revision) = owned(present.by_owner.get(&withdrawal.owner)?)?;
-                let deletion = withdrawal.deletion.unwrap_or(owner.deletion);
+                let drained = entry.labels.drain_key().map(|_| DeletionPolicy::DeleteIfEmpty);
+                let deletion = drained.or(withdrawal.deletion).unwrap_or(owner.deletion);
                 let revision = withdrawal.revision.map_or(revision, |seen| seen.min(revision));
                 Some((entry, Owner { deletion, ..owner }, revision))
             };

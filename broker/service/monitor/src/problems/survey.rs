@@ -153,6 +153,9 @@ async fn survey_queues(core: &MonitorCore, findings: &mut Findings) -> Result<Ve
         );
         findings.check_intake(&subject, &queue.attributes, &reading.counts);
         findings.add_false_claims(&subject, core.queues.protections().false_claims_of_queue(&queue.labels));
+        if let Some(source) = core.queues.source_status(queue) {
+            findings.check_source(&subject, &source);
+        }
         if queue.is_retained() {
             findings.add_retained(&Subject::queue(queue.tenant(), &queue.name), &reading);
         }

@@ -50,6 +50,7 @@ fn declaration(realm: Realm, name: &str) -> QueueDeclaration {
         name: name.into(),
         owner: realm.object("shop", name),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Undeclared,
         definition: QueueDefinition::default(),
     }

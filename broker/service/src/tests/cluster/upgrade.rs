@@ -2,12 +2,17 @@
 
 use std::path::Path;
 
+use cmq_admin::moving::Source;
+use cmq_admin::topics::Secret;
 use cmq_cluster::Rules;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::upgrade::FinishError;
+use cmq_declarations::declare::{Leaving, Links, QueueDeclaration, Takeover};
 use cmq_engine::attributes::QueueSettings;
-use cmq_engine::catalogue::{Labels, Member};
+use cmq_engine::catalogue::{Labels, Member, Realm};
 use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
+use cmq_model::QueueDefinition;
+use cmq_model::moving::QueueLink;
 use cmq_replication::driver::Config;
 
 use crate::testing::TestNode;
@@ -40,6 +45,32 @@ async fn a_receive_rate_is_refused_until_the_upgrade_is_finished() {
     service.cluster().finish_upgrade().await.unwrap();
     create().await.unwrap();
     assert_eq!(service.queues().find("q").await.unwrap().attributes.settings, settings);
+}
+
+#[tokio::test]
+async fn a_source_and_a_drain_key_are_refused_until_the_upgrade_is_finished() {
+    let dir = tempfile::tempdir().unwrap();
+    let TestNode { service, .. } = &start_on(dir.path(), SERVED_SINCE).await;
+    let queue = |name: &str, links| QueueDeclaration {
+        name: name.into(),
+        owner: Realm::Cluster.object("shop", name),
+        declarer: None,
+        takeover: Takeover::Nothing,
+        definition: QueueDefinition {
+            drain_to: Some(QueueLink { name: "next".into(), namespace: None }),
+            ..QueueDefinition::default()
+        },
+        links,
+    };
+    let wanted = [
+        queue("new", Links { source: Some(Source::default()), drain_secret: None }),
+        queue("old", Links { source: None, drain_secret: Some(Secret("made-up".into())) }),
+    ];
+    let declare = || service.declarations().declare_queues(Realm::Cluster, &wanted, Leaving::Named(&[]));
+    let errors = Vec::from_iter(declare().await.problems.into_iter().map(|problem| problem.error));
+    assert_eq!(errors, ["source", "drainTo"].map(ServiceError::EngineWaits));
+    service.cluster().finish_upgrade().await.unwrap();
+    assert_eq!(declare().await.problems, []);
 }
 
 #[tokio::test]

@@ -60,6 +60,7 @@ impl Fixture {
             name: "q".into(),
             owner: Realm::Cluster.object("shop", "q"),
             declarer: None,
+            links: Default::default(),
             takeover: Takeover::Undeclared,
             definition: QueueDefinition {
                 deletion_policy: DeletionPolicy::Retain,

@@ -38,6 +38,7 @@ impl Stage {
             name: "q".into(),
             owner: Realm::Cluster.object("shop", "q"),
             declarer: None,
+            links: Default::default(),
             takeover: Takeover::Undeclared,
             definition: QueueDefinition {
                 deletion_policy: DeletionPolicy::Retain,

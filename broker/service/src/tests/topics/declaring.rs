@@ -39,6 +39,7 @@ async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
         name: "q".into(),
         owner: Realm::Cluster.object(queue_owner, "q"),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     };

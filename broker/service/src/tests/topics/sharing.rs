@@ -48,6 +48,7 @@ fn wanted(namespace: &str, name: &str) -> QueueDeclaration {
         name: name.into(),
         owner: Realm::Cluster.object(namespace, name),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition {
             deletion_policy: DeletionPolicy::Delete,

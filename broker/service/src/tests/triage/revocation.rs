@@ -29,6 +29,7 @@ async fn grant(service: &Service, [on_dead, on_jobs]: [&str; 2]) {
         name: name.into(),
         owner: object(name),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition {
             deletion_policy: DeletionPolicy::Delete,

@@ -60,6 +60,7 @@ async fn declare_taking(service: &Service, namespace: &str, name: &str, takeover
         name: name.into(),
         owner: Realm::Cluster.object(namespace, name),
         declarer: None,
+        links: Default::default(),
         takeover,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     };

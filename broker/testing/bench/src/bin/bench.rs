@@ -17,8 +17,8 @@ use cmq_bench::scenario::peers::{self, PeersOptions};
 use cmq_bench::scenario::scale::{self, ScaleOptions};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, access, backlog, cluster, cold, fifo, noisy, open, over_quota, protocols, queues, release,
-    selection, topics, trace, waiters,
+    Bench, abuse, access, backlog, cluster, cold, fifo, moving, noisy, open, over_quota, protocols, queues,
+    release, selection, topics, trace, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -157,6 +157,8 @@ enum Command {
     Selection,
     /// Three brokers with an archive: the rate of publishes and of a replay, the p99 of another subscriber, and memory
     Replay,
+    /// A million messages move to a queue that names theirs as its source: the rate against that of a drain, and memory
+    Move,
     /// Four rates against those of --last-release
     Release,
     /// The comparisons with the floor and with --last-release, with --gate: what a change of speed must pass
@@ -301,6 +303,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         }
         Command::Selection => show(&selection::measure(bench).await?),
         Command::Replay => show(&topics::measure_replay(bench).await?),
+        Command::Move => show(&moving::measure(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
         Command::Release => against_release(options, bench, &mut show).await?,
         Command::Gates => {

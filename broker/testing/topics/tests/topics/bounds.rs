@@ -411,6 +411,7 @@ async fn declare_queue(
         name: format!("{namespace}__{name}").into(),
         owner: Realm::Cluster.object(namespace, name),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Nothing,
         definition: QueueDefinition {
             deletion_policy: DeletionPolicy::Delete,

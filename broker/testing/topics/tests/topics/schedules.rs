@@ -157,6 +157,7 @@ async fn declare_each(service: &Service, change: impl Fn(&mut Schedule)) -> Resu
             name: queue.into(),
             owner: object,
             declarer: None,
+            links: Default::default(),
             takeover: Takeover::Nothing,
             definition: QueueDefinition {
                 deletion_policy: DeletionPolicy::Delete,

@@ -16,6 +16,7 @@ const ROWS: [(Option<Role>, &str); 5] = [
     (
         Some(Role::View),
         "listQueues getQueue getTotals listQuotas getHistory listBlockedGroups getRedrive listTrash listSchedules getSchedules \
+         listQueueUsers listTopicUsers \
          listConsumers getQueueTrace getTopicTrace listTopics getTopic testFilters listAllSubscriptions listSubscriptions \
          getSubscription getAccess canI getBroker listProblems getCluster getMembers getClock getOpenApi listPlaces",
     ),
@@ -141,6 +142,26 @@ async fn only_an_admin_deletes_from_the_trash() {
     let discarded = people.teams.place("shop-dead").await;
     assert_eq!(delete("shop-operate", &discarded).await.0, "role_needed");
     assert_eq!(delete("shop-admin", &discarded).await.1, Some(1));
+    people.teams.end().await;
+}
+
+#[tokio::test]
+async fn each_role_of_a_team_sees_its_usage_and_who_subscribes_to_its_topic() {
+    let people = People::start(false).await;
+    super::usage::subscribe_guest(&people.teams, "shop", "bank").await;
+    for role in ROLES {
+        let group = format!("shop-{role}");
+        assert_eq!(each(&people.ask(&group, "GET quotas").await.1["namespaces"], "/namespace"), ["shop"]);
+        let topic = people.ask(&group, "GET topics/shop").await.1;
+        assert_eq!(each(&topic["otherSubscriptions"], "/namespace"), ["bank"]);
+        assert!(!topic.to_string().contains("classified"), "{topic}");
+    }
+    for method_and_rest in ["POST {}/pause", "POST {}/parked/purge", "DELETE {}"] {
+        let line = method_and_rest.replace("{}", "topics/shop/subscriptions/bank.hook");
+        assert_ne!(people.ask("shop-admin", &line).await.0, "200", "{line}");
+    }
+    assert_eq!(people.teams.broker.get("topics/shop/subscriptions/bank.hook").await["paused"], false);
+    assert_eq!(each(&people.ask("view", "GET quotas").await.1["namespaces"], "/namespace"), ["bank", "shop"]);
     people.teams.end().await;
 }
 

@@ -40,6 +40,7 @@ impl Reaper {
         let children = reaper.children.clone();
         tokio::spawn(async move {
             while exits.recv().await.is_some() {
+                let _turn = crate::aws::CHILD_PROCESSES.lock().await;
                 let mut children = children.lock();
                 while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
                     if let Some(child) = children.remove(&pid) {

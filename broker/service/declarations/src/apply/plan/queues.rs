@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use cmq_admin::{ApplyAction, DeadLetterPolicy, Shortening};
-use cmq_cluster::{grants, view};
+use cmq_cluster::{grants, moving, view};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry};
 use cmq_model::protection::Protection;
@@ -13,7 +13,8 @@ use cmq_topics::omission::Guarded;
 use serde_json::{Value, json};
 
 use super::{Planner, REALM, StepId, ours, path};
-use crate::apply::diff::changes;
+use crate::apply::diff::{changes, source_changes};
+use crate::apply::needs_operator;
 use crate::declare::{QueueDeclaration, differences, losses_of};
 
 impl Planner<'_> {
@@ -33,8 +34,9 @@ impl Planner<'_> {
                 continue;
             }
             self.claimed.extend(old.map(|old| old.id));
-            if let Some(error) = self.present.too_new.get(&queue.name) {
-                self.refuse(step, error.to_string());
+            let too_new = || self.present.too_new.get(&queue.name).map(ToString::to_string);
+            if let Some(problem) = needs_operator(&queue.definition).or_else(too_new) {
+                self.refuse(step, problem);
                 continue;
             }
             let mut kept = queue.clone();
@@ -73,6 +75,7 @@ impl Planner<'_> {
             &compared(&old.attributes, old.owner.as_ref(), old_policy, old.labels.is_traced(), &had),
             &compared(&new_attributes, Some(&new.stored_owner()), new_policy, new.definition.trace, kept),
         );
+        changes.extend(source_changes(moving::source(old).as_ref(), new.links.source.as_ref()));
         let new_grants = new.grants_label();
         changes.extend(grants::change(old.labels.grants(), new_grants.as_deref()));
         self.set_changes(step, object(old), changes);

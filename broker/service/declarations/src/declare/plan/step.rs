@@ -26,7 +26,7 @@ pub(in super::super) enum Step {
         /// When its new schedules start.
         start_ms: Option<u64>,
     },
-    /// The queue refuses sends and loses its schedules, but keeps its owner.
+    /// The queue refuses sends and loses its schedules and its source, but keeps its owner.
     Close { entry: Arc<QueueEntry>, owner: Owner, bound: Option<Bound> },
     /// The queue is not declared any more, unless it changed after `revision`.
     Withdraw { entry: Arc<QueueEntry>, owner: Owner, revision: u64 },
@@ -41,11 +41,12 @@ impl Step {
         }
     }
 
-    pub(in super::super) fn grants(&self) -> Option<String> {
+    /// Labels with the grants, the source and the drain key that it leaves the queue with.
+    pub(in super::super) fn rights(&self) -> Labels {
         match self {
-            Self::Put { queue, .. } => queue.grants_label(),
-            Self::Close { entry, .. } => entry.labels.grants().map(Into::into),
-            Self::Withdraw { .. } => None,
+            Self::Put { queue, .. } => queue.link_labels().with_grants(queue.grants_label().as_deref()),
+            Self::Close { entry, .. } => entry.labels.with_source(None, None),
+            Self::Withdraw { .. } => Labels::default(),
         }
     }
 
@@ -93,6 +94,7 @@ impl Step {
             Self::Close { entry, bound, .. } => {
                 let without_schedules = Labels::default()
                     .with_grants(entry.labels.grants())
+                    .with_drain_key(entry.labels.drain_key())
                     .with_trace(entry.labels.is_traced())
                     .with_declarer(entry.labels.declarer().as_ref());
                 let attributes = QueueAttributes { closed: true, ..entry.attributes.clone() };

@@ -17,6 +17,7 @@ fn queue(name: &str, target: Option<&str>, deletion: DeletionPolicy) -> QueueDec
         name: name.into(),
         owner: REALM.object("default", name),
         declarer: None,
+        links: Default::default(),
         takeover: Takeover::Realm,
         definition: QueueDefinition {
             deletion_policy: deletion,
