@@ -181,6 +181,21 @@ async fn fifo_groups_keep_their_order_and_no_direct_send_overtakes() {
 }
 
 #[tokio::test]
+async fn a_source_that_is_not_found_lets_no_direct_send_overtake() {
+    let (mut old, mut new) = brokers().await;
+    old.declare("old.fifo", json!({}), json!({})).await;
+    old.send("old.fifo", "a", "first").await.unwrap();
+    let url = format!("http://{}/000000000000/misspelled.fifo", old.server.client);
+    let key = SourceKey { id: "made-up".into(), secret: Secret(secret("old")), session_token: None };
+    let spec = json!({"source": {"url": url, "secretRef": {"name": "key"}}});
+    new.declare("new.fifo", spec, json!({"source": {"url": url, "key": key}})).await;
+    let source = new.until_source("new.fifo", "failing").await;
+    assert!(source["reason"].as_str().unwrap().contains("does not exist"), "{source}");
+    let refusal = new.send("new.fifo", "a", "second").await.unwrap_err();
+    assert!(refusal.answer.contains("RequestThrottled"), "{refusal:?}");
+}
+
+#[tokio::test]
 async fn a_refused_message_stays_at_the_source_with_the_rest_of_its_group() {
     let (mut old, mut new) = brokers().await;
     old.agree("old.fifo", json!({})).await;

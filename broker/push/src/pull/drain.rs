@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::SourceCounts;
-use cmq_aws::Error;
 use cmq_aws::sqs::{BATCH_MAX, Counts};
 use cmq_queues::source::{Intake, Step};
 use tokio::sync::watch;
@@ -54,12 +53,7 @@ impl Drain {
                 Ok(Counts { ready, in_flight, delayed }) => {
                     progress.counted(SourceCounts { ready, in_flight, delayed }, receives);
                 }
-                Err(error) => {
-                    if matches!(&error, Error::Refused(refusal) if refusal.is_not_found()) {
-                        progress.found_missing();
-                    }
-                    progress.failed(Step::Count, explain("GetQueueAttributes", &error));
-                }
+                Err(error) => progress.failed(Step::Count, explain("GetQueueAttributes", &error)),
             }
             loop {
                 tokio::time::sleep(COUNTED_EVERY).await;

@@ -108,7 +108,7 @@ fn explain_refusal(action: &str, refusal: &Refusal) -> String {
     } else if refusal.is_denial() {
         format!("the key lacks the right sqs:{action}")
     } else if refusal.is_not_found() {
-        "the source does not exist".into()
+        "the source does not exist, or the key may not see it".into()
     } else {
         format!("the source refuses {action}")
     };

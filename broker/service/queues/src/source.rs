@@ -86,7 +86,8 @@ impl QueueCore {
 
     /// Refuses a direct send to a FIFO queue that could overtake a message at its source.
     ///
-    /// An outage changes nothing: a source that was last seen empty stops no producer, and any other one does.
+    /// An outage changes nothing: a source that was last seen empty stops no producer, and any other one does. "No such queue"
+    /// proves nothing either, because a wrong URL or a key without rights gets that response too.
     pub(crate) fn check_source_is_empty(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
         let may_overtake = queue.attributes.kind != QueueKind::Standard
             && queue.labels.has_source()

@@ -93,11 +93,6 @@ impl Progress {
         }
     }
 
-    /// Notes that the source does not exist. It has nothing that a send could overtake, and its deletion must not stop producers.
-    pub fn found_missing(&self) {
-        self.seen.lock().was_empty = true;
-    }
-
     /// Notes that a receive has brought messages.
     pub fn received(&self) {
         let mut seen = self.seen.lock();
