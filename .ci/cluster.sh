@@ -6,7 +6,7 @@ step_smoke() {
 }
 
 step_areas() {
-    run_areas pod-killed scale roll service-accounts closed teams consent rename undo deletion namespace
+    run_areas pod-killed scale roll service-accounts closed teams consent rename undo deletion namespace move
 }
 
 step_cluster() {
